@@ -85,7 +85,9 @@ func (a *archived) offered(name string, at time.Time) (states []string) {
 
 // removeRivals follows the advice of the status, which all members must give.
 func (a *archived) removeRivals() {
-	a.onAll(func(id uint64) { require.Regexp(a.t, "lacks no change, but another cluster or a clone", a.notice(id)) })
+	a.onAll(func(id uint64) {
+		require.Regexp(a.t, "contains all changes, but another cluster or a clone", a.notice(id))
+	})
 	names := chainName.FindAllString(a.notice(1), -1)
 	for _, name := range a.store.names("") {
 		chain, _, _ := strings.Cut(name, "/")

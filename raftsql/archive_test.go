@@ -184,7 +184,7 @@ func TestArchiveKeepsWhatADamagedBaseWouldReplace(t *testing.T) {
 		a.store.set(isFull)
 		time.Sleep(40 * time.Second)
 		a.requireBack(a.newest())
-		require.Contains(t, a.notice(1), "trouble")
+		require.Contains(t, a.notice(1), "reports this error")
 	})
 }
 

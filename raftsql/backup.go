@@ -17,14 +17,17 @@ import (
 	"github.com/raft/raft/replica/sqlitefile"
 )
 
-// Restore replaces the database of all members by a backup, or by any database file of SQLite. It first checks a copy,
-// and runs the migrations that it lacks. So bad input changes nothing. If r is an *os.File, Restore also refuses it
-// while a write-ahead log lies beside it. The errors are like those of Command.Do.
+// Restore replaces the database on all members with the contents of r: a backup, or any SQLite database file. It first
+// checks a temporary copy and runs any missing migrations on it, so invalid input changes nothing. If r is an *os.File
+// with a write-ahead log (-wal file) next to it, Restore rejects it. Errors match replica.ErrNoEffect or
+// replica.ErrUnknownOutcome: see [Command.Do].
 //
-// The file may have any page size. Its rows must meet their constraints, unless it is an unchanged backup. If raftsql
-// did not write the file, Restore infers its migrations from the names of tables, columns and indexes, but not from
-// types or constraints. Times of another driver need [App.WriteTimes]. Without that, Restore fails if there are
-// migrations, and logs a warning otherwise.
+// The file may have any page size. Its rows must satisfy their constraints, unless it is an unmodified backup. If raftsql
+// did not write the file, Restore infers which migrations it has already run from the names of its tables, columns and
+// indexes, but not from types or constraints.
+//
+// If the file holds times in another driver's format, select that format with [App.WriteTimes]. Otherwise Restore fails
+// if the App has migrations, and logs a warning if it has none.
 func (db *DB) Restore(ctx context.Context, r io.Reader) error {
 	err := db.restore(ctx, r)
 	if err == nil || errors.Is(err, replica.ErrUnknownOutcome) {
@@ -36,8 +39,8 @@ func (db *DB) Restore(ctx context.Context, r io.Reader) error {
 func (db *DB) restore(ctx context.Context, r io.Reader) error {
 	var sealed bool
 	write := func(w io.Writer) (err error) {
-		if sealed, err = sqlitefile.Copy(stoppable{ctx, io.MultiWriter(w, db.engine.NewProgress("reading a database for a restore"))}, r); err == nil {
-			db.log.Info("checking a database for a restore")
+		if sealed, err = sqlitefile.Copy(stoppable{ctx, io.MultiWriter(w, db.engine.NewProgress("reading the database file to restore"))}, r); err == nil {
+			db.log.Info("checking the database file before restoring it")
 		}
 		return err
 	}

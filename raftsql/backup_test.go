@@ -76,7 +76,7 @@ func TestRestoreRefusesBadInput(t *testing.T) {
 			"not a database":          strings.NewReader(oneNote),
 			"ends after":              bytes.NewReader(good[:len(good)/2]),
 			"checksum":                bytes.NewReader(bytes.ReplaceAll(good, []byte("kept"), []byte("lost"))),
-			"database is damaged":     bytes.NewReader(bytes.Replace(plain, []byte("own"), []byte("now"), 1)),
+			"database is corrupt":     bytes.NewReader(bytes.Replace(plain, []byte("own"), []byte("now"), 1)),
 			"may hold changes":        edited(t, plain, "PRAGMA journal_mode = WAL; DELETE FROM notes"),
 			"no tables":               io.MultiReader(edited(t, nil, "PRAGMA journal_mode = WAL;"+oneNote)),
 			"newer schema":            edited(t, good, "INSERT INTO raftsql_migrations VALUES (2, '')"),
@@ -171,7 +171,7 @@ func TestOwnBackupIsJudgedByItsStructure(t *testing.T) {
 		"PRAGMA writable_schema = ON; DELETE FROM sqlite_schema WHERE name = 'i'": "<nil>",
 		"CREATE VIRTUAL TABLE r USING rtree(id, a, b); DELETE FROM r_node":        "<nil>",
 		"INSERT INTO u VALUES (1e8); ALTER TABLE u ADD b TEXT AS (zeroblob(a))":   "<nil>",
-		edit + "rootpage = 2 WHERE name = 'u'":                                    "damaged",
+		edit + "rootpage = 2 WHERE name = 'u'":                                    "corrupt",
 	} {
 		newProgram().onThree(t, func(t *testing.T, c *sqltest.Cluster) {
 			run(t, c.DB(1).SQL(), "CREATE TABLE t (a CHECK (a > 0)); CREATE TABLE u (a); CREATE INDEX i ON t (a); INSERT INTO t VALUES (NULL);"+script)

@@ -7,26 +7,32 @@ import (
 	"github.com/raft/raft/raftsql/internal/changed"
 )
 
-// Change names rows that may have been inserted, updated or deleted.
+// Change identifies a row or a table in which data may have been inserted, updated or deleted. [DB.Changes] yields it.
+// The zero Change means that anything in the database may have changed.
 type Change struct {
-	// Table is spelled as in its CREATE TABLE. If it is empty, anything may have changed.
+	// Table is the name of the changed table, spelled as in its CREATE TABLE statement. If it is empty, any table may have
+	// changed.
 	Table string
-	// Key is the primary key in its declared order, or else the rowid. If it is nil, any row of the table may have changed.
-	// The values are as SQLite stores them: int64, float64, string, []byte or nil. They belong to the caller.
+	// Key holds the changed row's primary key values in their declared order, or its rowid if the table has no primary key.
+	// If Key is nil, any row of the table may have changed. The values have SQLite's storage types: int64, float64, string,
+	// []byte or nil. The caller may keep or modify them.
 	Key []any
 }
 
-// Changes reports the commits of all members, for caches and live pages. It may say too much, but never too little.
-// Each loop over it begins with the zero Change. A query on this member that begins after an item sees that change.
+// Changes returns an iterator over the rows changed by transactions that commit on any member. Use it to invalidate
+// caches or update live web pages. It may report rows that did not change, but never misses one that did. The first item
+// is always the zero Change, which means that anything may have changed. A query that starts on this member after an item
+// was yielded sees that change.
 //
-// For a large transaction or a slow loop, the items get coarser; no writer waits for the loop. A new schema, a snapshot,
-// a restore and a write of an older version of raftsql are the zero Change. A member that is cut off reports nothing
-// until it is back.
+// Writers never wait for the consumer. If a transaction is large or the consumer is slow, items become coarser: a whole
+// table is reported beyond 1,024 rows or 64 KiB of keys, or for a key above 2 KiB. A schema change, an installed
+// snapshot, a restore, and a write by an older version of raftsql are reported as the zero Change. A partitioned member
+// reports nothing until it reconnects.
 //
-// The last item has the error of ctx, or that which has ended the member: replica.ErrClosed after Close.
+// The last item carries the error of ctx, or the error that stopped the member (replica.ErrClosed after Close).
 //
-// An item names a whole table beyond 1,024 rows or 64 KiB of keys, or for a key above 2 KiB. A changed key gives two
-// items. Views, temporary tables and the external content of FTS5 are not reported, but shadow tables are.
+// Updating a primary key yields two items, for the old and the new key. Views, temporary tables and FTS5 external content
+// are not reported, but the shadow tables of virtual tables are.
 func (db *DB) Changes(ctx context.Context) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		err := db.engine.Changes(ctx, func(item changed.Item) bool {

@@ -18,7 +18,8 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-// Command is a transaction with a name, which Once can make safe to repeat. In is the type of its input, and Out that of its result.
+// Command is a named transaction function, created by [Define] and run by [Command.Do]. With the [Once] option, it is
+// safe to retry. In is the type of its input, and Out is the type of its result.
 type Command[In, Out any] struct {
 	app    *App
 	name   string
@@ -27,21 +28,23 @@ type Command[In, Out any] struct {
 	outErr error // why Once cannot be used
 }
 
-// Define adds a command. Once knows it by its name, so keep that in all versions of the program. In is encoded
-// like a command of package replica. Open fails if the name is taken, or In cannot be encoded.
+// Define registers f as a named transaction, and returns the Command that runs it. [Once] recognizes retries by the name,
+// so keep the name the same in all versions of the application. The input is encoded with a [replica.Codec]. App.Open
+// fails if the name is already in use, or if In cannot be encoded.
 //
-// f runs on the member that is called. If it returns an error or panics, its changes are undone. It runs again if the
-// member loses its turn to write, so it should change only the database.
+// f runs only on the member on which [Command.Do] is called. If f returns an error or panics, its changes are rolled
+// back. If the member loses the cluster-wide write lock, f runs again, so it should have no side effects outside the
+// database.
 func Define[In, Out any](app *App, name string, f func(*Tx, In) (Out, error)) *Command[In, Out] {
-	app.requireUnopened(fmt.Sprintf("the command %q is defined", name))
+	app.requireUnopened(fmt.Sprintf("the command %q was defined", name))
 	c := &Command[In, Out]{app: app, name: name}
 	c.out, c.outErr = replica.NewCodec[Out]()
 	var err error
 	c.in, err = replica.NewCodec[In]()
 	if _, taken := app.program.Commands[name]; taken {
-		err = errors.New("it is defined twice")
+		err = errors.New("the command name is defined twice")
 	} else if !isCommandName(name) || f == nil {
-		err = fmt.Errorf("it needs a function, and a name of 1 to %d bytes in UTF-8", command.MaxName)
+		err = fmt.Errorf("a command needs a non-nil function and a name of 1 to %d bytes of valid UTF-8", command.MaxName)
 	}
 	app.note(name, err)
 	app.program.Commands[name] = command.Command{
@@ -71,11 +74,11 @@ func isCommandName(name string) bool {
 // maxInput limits the encoded input of a command.
 const maxInput = 16 << 20
 
-// Do runs the command, and returns its result or its error. It may be called on any member, and waits during elections,
-// until ctx ends. The encoded input may have almost 16 MiB.
+// Do runs the command in a transaction, and returns its result or its error. It may be called on any member. During an
+// election, it waits until there is a leader or ctx is done. The encoded input must be smaller than 16 MiB.
 //
-// If the cluster gives no answer, the error matches replica.ErrNoEffect or replica.ErrUnknownOutcome. Only after the
-// latter may the command have had an effect; with Once, just repeat it.
+// If the cluster does not respond, the error matches replica.ErrNoEffect (the command was not applied) or
+// replica.ErrUnknownOutcome (it may have been applied). With the [Once] option, a retry is safe in both cases.
 func (c *Command[In, Out]) Do(ctx context.Context, db *DB, in In, options ...Option) (out Out, _ error) {
 	r, err := c.request(db.app, in, options)
 	if err != nil {
@@ -87,7 +90,8 @@ func (c *Command[In, Out]) Do(ctx context.Context, db *DB, in In, options ...Opt
 	}
 	if first, repeated := value.(command.Remembered); repeated {
 		if out, err = c.out.Decode(first); err != nil {
-			err = fmt.Errorf("%w: the request has taken effect, but its result is of another version of the program: %w", replica.ErrUnknownOutcome, err)
+			err = fmt.Errorf("%w: the request was already applied, but its saved result is from another version of the "+
+				"application and cannot be decoded: %w", replica.ErrUnknownOutcome, err)
 		}
 		return out, err
 	}
@@ -102,13 +106,13 @@ func (c *Command[In, Out]) request(app *App, in In, options []Option) (r command
 	}
 	switch {
 	case app != c.app:
-		err = errors.New("it was defined for another App")
+		err = errors.New("the command was defined for another App than the one that opened this DB")
 	case r.Key != "" && c.outErr != nil:
-		err = fmt.Errorf("its result cannot be remembered for Once: %w", c.outErr)
+		err = fmt.Errorf("the Once option cannot be used, because the command's result type cannot be encoded: %w", c.outErr)
 	default:
 		r.Input, err = c.in.Encode(in)
 		if len(r.Input) >= maxInput {
-			err = fmt.Errorf("its input has %d bytes, but must have less than 16 MiB: use DB.SQL", len(r.Input))
+			err = fmt.Errorf("the encoded input is %d bytes, but must be less than 16 MiB: use DB.SQL for larger writes", len(r.Input))
 		}
 	}
 	if err != nil {
@@ -121,7 +125,7 @@ func (c *Command[In, Out]) request(app *App, in In, options []Option) (r command
 func (db *DB) do(ctx context.Context, r command.Request) (any, error) {
 	value, err := db.service.call(ctx, r)
 	if p, is := err.(*command.Panic); is {
-		db.log.Error("a command has panicked, and changed nothing", "command", p.Name, "reason", p.Reason, "stack", string(p.Stack))
+		db.log.Error("a command panicked; its transaction was rolled back", "command", p.Name, "reason", p.Reason, "stack", string(p.Stack))
 	}
 	return value, err
 }

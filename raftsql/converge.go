@@ -87,7 +87,8 @@ func (db paged) converge(ctx context.Context) {
 		}
 		pause = retryPause
 		if err != nil {
-			db.log.Error("this program cannot use the database, and refuses all calls", "err", err)
+			db.log.Error("the application's migrations failed or do not match the database; "+
+				"this member rejects all database calls", "err", err)
 		}
 		engine.Receive(ctx, o.Revised)
 	}
@@ -104,7 +105,7 @@ func (db *DB) cutLog(ctx context.Context) {
 	}
 }
 
-var errSuspended = errors.New("raftsql: the engine is suspended")
+var errSuspended = errors.New("raftsql: page replication is suspended while the cluster uses the format of version 0.4")
 
 // awaitPages waits for the migrations. It returns errSuspended as soon as the engine is suspended.
 func (db paged) awaitPages(ctx context.Context) error {

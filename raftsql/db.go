@@ -24,7 +24,8 @@ import (
 // mostReads limits the calls of Read that run at a time, and so their memory.
 const mostReads = 32
 
-// DB is one member of the database. All methods may be called from any goroutine, but not by a command.
+// DB is one member of a replicated SQLite database. Its methods are safe for concurrent use, but must not be called from
+// inside a command's function (see [Define]).
 type DB struct {
 	app     *App
 	config  driver.Config
@@ -44,9 +45,11 @@ type DB struct {
 // Its methods stand beside their callers.
 type paged struct{ *DB }
 
-// Open starts a member, with its database in the directory sqlite below cfg.Dir. It does not wait for the other members.
-// Calls do, and they also wait for the migrations. If one of those fails, all calls return its error, and the
-// member is not ready. ctx limits only the time until Open returns.
+// Open starts a member, which keeps its database in the subdirectory "sqlite" of cfg.Dir. ctx limits only Open itself,
+// not the member's lifetime.
+//
+// Open does not wait for the other members. Instead, database calls wait until a majority is reachable and the migrations
+// have run. If a migration fails, all database calls return its error, and the member reports that it is not ready.
 func (a *App) Open(ctx context.Context, cfg replica.Config) (*DB, error) {
 	return a.open(ctx, cfg, engine.RealDisk(cfg.Dir))
 }
@@ -103,45 +106,55 @@ func (db *DB) run() {
 	close(db.closed)
 }
 
-// SQL returns the database, for any code that takes a *sql.DB. It works on each member, and DB.Close closes it.
+// SQL returns the replicated database as a standard *sql.DB connection pool. It can read and write on any member.
+// DB.Close closes it.
 //
-// Transactions are strictly serializable. One at a time may write, in the whole cluster. Queries, and transactions with
-// ReadOnly, run beside it. What another transaction reads is provisional until its Commit or Rollback returns nil.
+// Transactions are strictly serializable. Only one write transaction runs at a time in the whole cluster. Queries and
+// transactions with TxOptions.ReadOnly run concurrently with it. A transaction without ReadOnly may read data that is not
+// yet committed, so rely on what it read only after its Commit or Rollback has returned nil.
 //
-// If the cluster gives no answer, the error matches replica.ErrNoEffect or replica.ErrUnknownOutcome. Errors of SQL are
-// those of github.com/ncruces/go-sqlite3.
+// If the cluster does not respond, the error matches replica.ErrNoEffect or replica.ErrUnknownOutcome. SQL errors come
+// from github.com/ncruces/go-sqlite3.
 //
-// Besides those in the manual, there are these differences from a local file:
-//   - If a call begins a transaction and then fails, that transaction is ruined at once. Send ROLLBACK, as you would
-//     to a local file.
-//   - Closing a sql.Conn rolls back the transaction that a statement has begun on it. If the Conn has made no call
-//     since the one with BEGIN, the pool then refuses single writes until it gets a ROLLBACK.
-//   - A ruined transaction refuses its further statements, instead of committing each alone. In a sql.Tx, OR ROLLBACK
-//     ruins it too.
-//   - ROLLBACK right after a failed call succeeds, even without a transaction. It then confirms no provisional rows.
-//   - Rows are read ahead. So open rows may miss later writes of their connection, and may not block its DROP TABLE.
+// The manual lists the main differences from a local SQLite file. In addition:
+//   - If a call begins a transaction and then fails, that transaction is aborted immediately. Execute ROLLBACK, as you
+//     would with a local file.
+//   - Closing a sql.Conn rolls back a transaction that a statement started on it. If the call with BEGIN was the last
+//     call on that Conn, the pool then rejects writes outside a transaction until you execute ROLLBACK on the pool.
+//   - An aborted transaction rejects further statements, instead of running them in autocommit mode. In a sql.Tx, a
+//     conflict with OR ROLLBACK also aborts the transaction.
+//   - ROLLBACK right after a failed call succeeds, even if no transaction is open. In that case, it does not confirm that
+//     rows read earlier were committed.
+//   - Rows are prefetched. So an open sql.Rows may miss later writes on its connection, and may not block DROP TABLE
+//     there.
 //   - With PRAGMA writable_schema, a transaction that leaves a malformed schema is rolled back.
 func (db *DB) SQL() *sql.DB { return db.pool.DB }
 
-// Connector is for a further pool, by sql.OpenDB, or for a wrapper such as otelsql. Call it once for each pool. Such a
-// pool works like [DB.SQL], but has its own settings, and you close it yourself. That does not end the member.
+// Connector returns a connector for opening an additional connection pool, with sql.OpenDB or a wrapper such as otelsql.
+// Call it once for each pool. The pool works like [DB.SQL], but has its own settings, and you must close it yourself.
+// Closing it does not stop the member.
 //
-// A wrapper should pass on IsValid. If it does not, send COMMIT or ROLLBACK before you close a sql.Conn. With only
-// ResetSession, the transaction of a closed Conn stays open until the pool reuses that connection, and other writers may
-// get BUSY meanwhile. With neither, the next sql.Conn may also inherit the transaction.
+// A driver wrapper should forward the connection's IsValid method (driver.Validator), which is how raftsql learns that a
+// sql.Conn was closed. If yours does not, execute COMMIT or ROLLBACK before you close a sql.Conn. Otherwise the
+// transaction stays open until the pool reuses that connection, and other writers may fail with BUSY meanwhile. If the
+// wrapper does not forward ResetSession either, the next sql.Conn may also inherit the transaction.
 func (db *DB) Connector() sqldriver.Connector { return db.pool.Connector() }
 
-// Request returns a context whose queries share one check with the majority. Take one for each request of a client.
+// Request returns a context that makes a series of queries cheaper. Normally, each query confirms with a majority that
+// this member is up to date. Queries that use the returned context share one such confirmation. Create one context for
+// each client request, such as an HTTP request.
 //
-// Such a query sees all that was committed before the call of Request, and all that this member has answered. It may
-// miss what other members have committed in the last second. Writes are not affected.
+// These queries see everything that was committed before Request was called, and every write that this member has
+// acknowledged. They may miss writes that other members committed within the last second. Writes are not affected.
 func (db *DB) Request(ctx context.Context) context.Context { return db.engine.Request(ctx) }
 
-// Alone calls f when no other call of Alone runs, on any member, and returns its error. Use it for a migration tool. Other
-// transactions go on, and those of this member get the longer time limit of a migration.
+// Alone calls f while holding a cluster-wide lock, so that only one call of Alone runs at a time across all members. It
+// returns the error of f. Use it to run a schema migration tool. The lock does not block ordinary transactions. While f
+// runs, this member's transactions get the longer time limit that migrations have.
 //
-// If the others do not hear from this member for about three seconds, the next one may begin. Then the context of f ends,
-// all writes of this member fail until f returns, and the error matches replica.ErrUnknownOutcome.
+// If the other members lose contact with this member for about three seconds, it may lose the lock to the next caller.
+// Then f's context is cancelled, all writes on this member fail until f returns, and the error matches
+// replica.ErrUnknownOutcome.
 func (db *DB) Alone(ctx context.Context, f func(context.Context) error) error {
 	if err := db.service.awaitPages(ctx); err != nil {
 		return err
@@ -149,8 +162,9 @@ func (db *DB) Alone(ctx context.Context, f func(context.Context) error) error {
 	return db.engine.Alone(ctx, db.app.maxWait, f)
 }
 
-// Read calls f with a transaction that sees every write that was answered before the call, on any member. It
-// returns the error of f. f cannot write. Writes go on while it runs, and so do up to 31 other reads.
+// Read calls f with a read-only transaction, and returns the error of f. The read is linearizable: it sees every write
+// that any member acknowledged before the call. It does not block writes. Up to 32 calls of Read run concurrently;
+// further calls wait.
 func (db *DB) Read(ctx context.Context, f func(*Tx) error) error {
 	waiting, stop := db.app.maxWait.Limit(ctx) // the others may wait for the cluster
 	defer stop()
@@ -158,7 +172,7 @@ func (db *DB) Read(ctx context.Context, f func(*Tx) error) error {
 	case db.reads <- struct{}{}:
 		defer func() { <-db.reads }()
 	case <-waiting.Done():
-		return turn.NoEffect(fmt.Errorf("raftsql: waiting for one of %d other reads to end: %w", mostReads, waiting.Err()))
+		return turn.NoEffect(fmt.Errorf("raftsql: waiting for one of %d other reads to finish: %w", mostReads, waiting.Err()))
 	}
 	return db.service.read(ctx, func(s command.Statements, now time.Time) error {
 		tx := &Tx{db: s, now: now, reads: true}
@@ -171,26 +185,32 @@ func (db paged) read(ctx context.Context, f func(command.Statements, time.Time) 
 	return db.pool.Run(ctx, driver.Read, func(tx *sql.Tx, now time.Time) error { return f(tx, now) })
 }
 
-// Seen returns a token that covers every transaction that this member has answered: see [replica.Member.Seen].
+// Seen returns a token for a log position that includes every transaction that this member has acknowledged. Pass it to
+// [DB.ReadAfter] or [After] on any member, so that a client reads its own writes. See [replica.Member.Seen].
 func (db *DB) Seen() replica.Token { return db.engine.Seen() }
 
-// ReadAfter is like [DB.Read], but may miss writes that the token does not cover. In return, it mostly needs no
-// message: see [replica.Member.ReadAfter].
+// ReadAfter is like [DB.Read], but guarantees only that f sees the writes up to t, a token from [DB.Seen]. It may miss
+// newer writes. If this member has already applied the log up to t, the read is served locally, without a network round
+// trip. See [replica.Member.ReadAfter].
 func (db *DB) ReadAfter(ctx context.Context, t replica.Token, f func(*Tx) error) error {
 	return db.Read(After(ctx, t), f)
 }
 
-// After returns a context with which the queries and the read-only transactions of [DB.SQL] behave like
-// [DB.ReadAfter]. They may even miss a write that was made with this context, so take a new token after it.
+// After returns a context that makes queries and read-only transactions of [DB.SQL] behave like [DB.ReadAfter]: they see
+// all writes up to the token t, but may miss newer ones. That includes writes made with the returned context, so get a
+// new token from [DB.Seen] after each write.
 func After(ctx context.Context, t replica.Token) context.Context {
 	return context.WithValue(ctx, engine.TokenKey{}, t)
 }
 
-// Version returns the lowest Config.Version of all members: see [replica.Member.Version]. It says nothing about migrations.
+// Version returns the lowest application version (replica.Config.Version) among all members: see
+// [replica.Member.Version]. It does not indicate which migrations have run.
 func (db *DB) Version() uint64 { return db.engine.Version() }
 
-// Wait is like Read, but calls `until` again after writes, until it returns true or an error. It may miss a state
-// that a later write has already undone. The passing of time alone does not call it.
+// Wait blocks until a condition on the database holds. It calls `until` in a read-only transaction, as [DB.Read] does,
+// and calls it again after writes commit, until it returns true or an error. It may miss a short-lived state that a later
+// write has already replaced. Only writes trigger a new call, so a condition that depends on the clock is not rechecked
+// as time passes.
 func (db *DB) Wait(ctx context.Context, until func(*Tx) (bool, error)) error {
 	for {
 		seen, done := db.engine.Outline().Commits, false
@@ -207,7 +227,8 @@ func (db *DB) Wait(ctx context.Context, until func(*Tx) (bool, error)) error {
 	}
 }
 
-// Close ends the member, and closes the database. It returns why the member had ended before, if it had.
+// Close stops the member and closes the database. If the member had already stopped because of an error, Close returns
+// that error.
 func (db *DB) Close() error {
 	err := db.engine.Close()
 	<-db.closed

@@ -10,13 +10,14 @@ import (
 	"github.com/raft/raft/raftsql/internal/engine"
 )
 
-// Every adds a command that the leader runs about once in each period d, for example to let leases expire. Restarts and
-// new leaders do not begin the period anew. Runs that were missed are not made up for. An error is logged.
+// Every registers f as a periodic transaction, which the leader runs about once per interval d, for example to expire
+// leases. The time of the last run is stored in the database, so restarts and leader changes do not reset the interval.
+// Missed runs are skipped. If f returns an error, it is logged.
 func (a *App) Every(d time.Duration, name string, f func(*Tx) error) {
 	Define(a, name, func(tx *Tx, _ []byte) (any, error) { return nil, f(tx) })
 	a.periods[name] = d
 	if d <= 0 || f == nil {
-		a.note(name, errors.New("it needs a function, and a period above 0"))
+		a.note(name, errors.New("App.Every needs a non-nil function and a period greater than 0"))
 	}
 }
 

@@ -143,9 +143,9 @@ func TestExportRefusesDirectory(t *testing.T) {
 		"calls":           {archive: "f059914a", dir: "b", says: "only your program can run them"},
 		"block":           {archive: "pages1", damaged: "sqlite/blocks-1", at: 5000, is: raft.ErrDataLoss, says: "block 1, in blocks-1"},
 		"no blocks":       {archive: "pages1", lost: "sqlite/blocks-1", is: raft.ErrDataLoss, says: "block 0, in blocks-1"},
-		"checkpoint":      {archive: "pages1", damaged: "sqlite/checkpoint", at: 30, is: raft.ErrDataLoss, says: "checkpoint is damaged"},
+		"checkpoint":      {archive: "pages1", damaged: "sqlite/checkpoint", at: 30, is: raft.ErrDataLoss, says: "checkpoint is corrupt"},
 		"log":             {archive: "pages1", damaged: "log/0000000001.log", at: 20, is: raft.ErrDataLoss, says: "1.log"},
-		"page of 0.4":     {archive: "format1", damaged: "sqlite/state-1.db", at: 8 << 12, is: raft.ErrDataLoss, says: "state-1.db is damaged"},
+		"page of 0.4":     {archive: "format1", damaged: "sqlite/state-1.db", at: 8 << 12, is: raft.ErrDataLoss, says: "state-1.db is corrupt"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(unpack(t, c.archive+".zip"), c.dir)

@@ -11,7 +11,8 @@ import (
 	"github.com/raft/raft/replica/admin"
 )
 
-// Member returns the member, to watch or manage the cluster. Its Backup writes a database file that SQLite can open.
+// Member returns the underlying Raft member, for monitoring and managing the cluster. Its Backup method writes a database
+// file that SQLite can open.
 func (db *DB) Member() replica.AnyMember { return member{db.engine, db} }
 
 type member struct {
@@ -71,11 +72,12 @@ func (m member) amend(s replica.Status) replica.Status {
 	return s
 }
 
-// WritePrometheus writes the sizes of the database, its transactions and their waits, in the text format of Prometheus.
-// The metrics of Member do not include these, but those of Handler do.
+// WritePrometheus writes the database's metrics (sizes, transaction counts and wait times) to w in the Prometheus text
+// format. [DB.Handler] serves these metrics too; the metrics of [DB.Member] do not include them.
 func (db *DB) WritePrometheus(w io.Writer) error { return db.engine.WritePrometheus(w) }
 
-// Handler returns the page and the routes for operators, as admin.Handler does. Options.Restore defaults to DB.Restore.
+// Handler returns an HTTP handler that serves the status page and the admin API: see [admin.Handler]. If options.Restore
+// is nil, it defaults to [DB.Restore].
 func (db *DB) Handler(options admin.Options) http.Handler {
 	if options.Restore == nil {
 		options.Restore = func(ctx context.Context, _ uint64, r io.Reader) error { return db.Restore(ctx, r) }

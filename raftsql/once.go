@@ -18,10 +18,12 @@ import (
 // Option changes how Command.Do works.
 type Option struct{ key string }
 
-// Once lets a request take effect once, however often it is repeated within 24 hours, on any member. A repetition gets the
-// first result, which may have up to 1 MiB. A request that has failed is not remembered, and runs again.
+// Once returns an option that gives a call of [Command.Do] an idempotency key. The command takes effect only once,
+// however often it is retried with that key within 24 hours, on any member. A retry returns the saved result of the first
+// call, which must not exceed 1 MiB. A call that failed is not recorded, so its retry runs the command again.
 //
-// A key may have any length. An empty one has no effect, so a header that clients may leave out can be passed as it is.
+// The key may have any length. An empty key disables the option, so you can pass the value of an optional HTTP header
+// directly.
 func Once(key string) Option {
 	if key == "" {
 		return Option{}
@@ -30,7 +32,8 @@ func Once(key string) Option {
 	return Option{key: string(sum[:])}
 }
 
-// ErrKeyReused says that the key of Once was used with another command, or with other input.
+// ErrKeyReused is returned by [Command.Do] if the idempotency key passed to [Once] was already used with a different
+// command or different input.
 var ErrKeyReused = command.ErrKeyReused
 
 const maxResult = 1 << 20
@@ -55,10 +58,11 @@ func (c *call) runOnce() (any, error) {
 	}
 	result, err = c.Remember(value)
 	if len(result) > maxResult {
-		err = fmt.Errorf("it has %d bytes, more than %d", len(result), maxResult)
+		err = fmt.Errorf("the encoded result is %d bytes, which exceeds the limit of %d", len(result), maxResult)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("raftsql: the command %q is undone, because Once cannot remember its result: %w", c.Name, err)
+		return nil, fmt.Errorf("raftsql: the command %q was rolled back, "+
+			"because the Once option cannot remember its result for retries: %w", c.Name, err)
 	}
 	_, err = c.tx.Exec("INSERT INTO raftsql_once (key, request, result, at) VALUES (?, ?, ?, ?)", key, request, result, c.now.UnixNano())
 	return value, err

@@ -71,7 +71,7 @@ func TestSalvage(t *testing.T) {
 		"bit in the note":   {first: harm{wrongBitAfter(checkpoint, `"Index":`, 0)}, items: all, whole: true, says: "corrected"},
 		"bit in the table":  {first: harm{wrongBits(checkpoint, -12)}, items: all, whole: true, says: "corrected"},
 		"bits in the head":  {first: harm{wrongBits(checkpoint, 3, 40, 74)}, items: all, says: "older than stated"},
-		"bits in the note":  {first: harm{wrongBits(checkpoint, 77, 78)}, items: savedItems, says: "lost its place"},
+		"bits in the note":  {first: harm{wrongBits(checkpoint, 77, 78)}, items: savedItems, says: "log index is unreadable"},
 		"bits in the table": {first: harm{wrongBits(checkpoint, -12, -20)}, items: all, says: "checksum alone"},
 		"lost rows":         {first: harm{lostRows}, second: harm{}, items: all, says: "replaced from"},
 		"false correction":  {first: harm{seeminglyOneByte}, second: harm{}, items: all, says: "replaced from"},
@@ -125,7 +125,7 @@ func TestSalvageOfStoredData(t *testing.T) {
 	}{
 		"made from the log":     {"pages1", "", rewriting("sqlite/checkpoint", func(data []byte) { clear(data) })},
 		"is gone":               {"format1", "", losing("log")},
-		"state-1.db is damaged": {"format1", "", wrongBits("sqlite/state-1.db", 8<<12)},
+		"state-1.db is corrupt": {"format1", "", wrongBits("sqlite/state-1.db", 8<<12)},
 		"calls of version 0.4":  {"f059914a", "b", losing("identity.json")},
 	} {
 		dir := filepath.Join(unpack(t, c.archive+".zip"), c.dir)

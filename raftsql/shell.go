@@ -8,12 +8,14 @@ import (
 	"github.com/raft/raft/raftsql/internal/shell"
 )
 
-// Shell runs an operator's SQL for the command "raftsql shell". To allow that, pass it to the handler:
+// Shell is the server side of the command "raftsql shell": it runs an operator's SQL script. To enable that command, pass
+// Shell to the admin handler:
 //
 //	db.Handler(admin.Options{Token: token, Shell: db.Shell})
 //
-// The script gets a connection of its own, which reaches no file, and only reads unless write is set. It stops at
-// its first error. The answer is JSON for that command, and is there even after an error.
+// The script runs on its own connection, which cannot access files on the server, and is read-only unless write is true.
+// It stops at its first error. The result is the JSON response for "raftsql shell", and is valid even if the error is not
+// nil.
 func (db *DB) Shell(ctx context.Context, script string, write bool) (json.RawMessage, error) {
 	guest := db.pool.NewGuest(write)
 	defer guest.Close()

@@ -91,7 +91,7 @@ func (u *upgradable) runFormer(ctx context.Context) {
 	}()
 	u.former.Run(ctx)
 	if !u.former.RunsCalls() {
-		u.log.Info("the cluster has switched to pages")
+		u.log.Info("the cluster has switched from the format of version 0.4 to page replication")
 	}
 }
 

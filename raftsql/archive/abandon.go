@@ -10,7 +10,7 @@ import (
 // mostAbandoned limits the threads that a hanging mount holds.
 const mostAbandoned = 256
 
-var errMountHangs = errors.New("many calls on the directory have not returned: check its mount")
+var errMountHangs = errors.New("too many file operations on the archive directory are hanging: check its mount")
 
 // caller makes calls of the file system, which no context can interrupt.
 type caller struct{ abandoned atomic.Int32 }

@@ -1,12 +1,14 @@
-// Package archive keeps the history of a database of package raftsql outside its cluster, and brings back any moment.
+// Package archive provides continuous backup and point-in-time recovery for a raftsql database. [Run] uploads the
+// database's changes to a store outside the cluster, and [Extract] rebuilds the database as of a given time.
 //
 //	err := archive.Run(ctx, db, archive.Dir("/mnt/archive"), archive.Options{}) // on every member, in a goroutine
 //
 // The manual is https://github.com/raft/raft/blob/main/docs/operate/sql-archive.md.
 //
-// Each member finds the end of the archive (start.go), and follows its log from there (tail.go). One uploads that
-// (uploader.go), and tells the others (notes.go, looks.go). bases.go decides when a member uploads the whole database,
-// and expiry.go what it deletes. scrub.go and rivals.go check that Extract would give the newest state.
+// Each member finds the last archived change (start.go), and follows its Raft log from there (tail.go). One member
+// uploads the new changes (uploader.go), and reports its progress to the others (notes.go, looks.go). bases.go decides
+// when to upload a full copy of the database, and expiry.go which old objects to delete. scrub.go and rivals.go check
+// that Extract would return the newest state.
 package archive
 
 import (
@@ -24,41 +26,45 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-// Store holds the objects of one archive. Names are paths of letters, digits, dashes and dots. The methods are called
-// concurrently, and must return when their context ends.
+// Store is the object storage that holds one archive, such as a directory ([Dir]) or an S3 bucket. Object names are
+// slash-separated paths of letters, digits, dashes and dots. The methods are called concurrently, and must return when
+// their context is done.
 type Store interface {
-	// Put stores an object durably, and wholly or not at all. If the name exists, it may keep either content.
+	// Put stores an object durably and atomically. If an object with that name exists, Put may keep either the old or the new
+	// content.
 	Put(ctx context.Context, name string, content io.Reader) error
-	// Get opens an object. If there is none, the error matches fs.ErrNotExist.
+	// Get opens the named object for reading. If it does not exist, the error matches fs.ErrNotExist.
 	Get(ctx context.Context, name string) (io.ReadCloser, error)
-	// List yields all names that are greater than `after`, in ascending order. An error ends the sequence.
+	// List yields the names of all objects that sort after `after`, in ascending order. An error ends the sequence.
 	List(ctx context.Context, after string) iter.Seq2[string, error]
 	// Delete removes an object, if it exists.
 	Delete(ctx context.Context, name string) error
 }
 
-// Options should be equal on all members.
+// Options configures [Run]. Use the same options on all members.
 type Options struct {
-	// Every is how long a change waits for its upload. Default: a second. A longer time saves requests.
+	// Every is the upload interval: how long changes are collected before they are uploaded. The default is one second. A
+	// longer interval means fewer requests to the store.
 	Every time.Duration
-	// Keep is how far the archive reaches back, at least. Default: a week.
+	// Keep is the retention period: the archive keeps at least this much history. The default is one week.
 	Keep time.Duration
 }
 
-// Run archives the database until ctx or the member ends, and returns that cause. Call it on every member, with the same
-// store. One of them uploads, and another takes over within seconds.
+// Run continuously archives the database to s until ctx is done or the member stops, and returns the reason. Call it on
+// every member, with the same store. One member uploads at a time; if it fails, another takes over within seconds.
 //
-// Run never holds back a write. It outlasts failures of the store, and shows them in the log, the status and the metrics.
-// When it ends, it takes up to two seconds to upload the last changes. So let it return before you close the DB.
-// If the archive then lacks changes, the error says so, and does not match that of ctx.
+// Run never delays writes to the database. If the store fails, Run keeps retrying, and reports the failure in the
+// member's logging output, status and metrics. Before it returns, it spends up to two seconds uploading the remaining
+// changes, so wait for it to return before you close the DB. If changes are still missing from the archive, the error
+// says so, and does not match ctx.Err().
 //
-// A new or recovered cluster leaves the history of the former one untouched. It uploads nothing beside that until
-// it has other rows than those of its migrations.
+// If the store holds the history of a previous cluster, a new or recovered cluster leaves that history untouched. It
+// starts uploading its own history only once its database has rows other than those that its migrations insert.
 func Run(ctx context.Context, db *raftsql.DB, s Store, o Options) error {
 	d, isDir := s.(*dir)
 	noStore := s == nil || isDir && d.root == ""
 	if o.Every < 0 || o.Keep < 0 || noStore {
-		return fmt.Errorf("%w: archive: Run needs a store, and times that are not negative", replica.ErrConfig)
+		return fmt.Errorf("%w: archive: Run needs a store, and Options.Every and Options.Keep must not be negative", replica.ErrConfig)
 	}
 	const week = 7 * 24 * time.Hour
 	o.Every = cmp.Or(o.Every, time.Second)
@@ -79,25 +85,29 @@ func Run(ctx context.Context, db *raftsql.DB, s Store, o Options) error {
 	if failure == nil {
 		return context.Cause(ctx)
 	}
-	a.db.Log.Warn("the archive may lack the last changes", "err", failure)
+	a.db.Log.Warn("archiving stopped; the most recent changes may be missing from the archive", "err", failure)
 	if context.Cause(ctx) != context.Cause(caller) {
 		failure = fmt.Errorf("%w: %w", context.Cause(ctx), failure)
 	}
-	return fmt.Errorf("archive: the last changes are missing, unless another member uploads them: %w", failure)
+	return fmt.Errorf("archive: the most recent changes are missing from the archive, unless another member uploads them: %w", failure)
 }
 
-// Extract writes the last state up to a time to a new SQLite file, which DB.Restore takes like a backup. The zero time
-// stands for the newest state. It returns the time of the last change in the file. Look at that: the archive cannot
-// know of changes that never reached it.
+// Extract writes the database as of the time `at` to a new SQLite file, which can be passed to DB.Restore like a backup.
+// The zero time selects the newest archived state. Extract returns the time of the last change in the file. Check that
+// time, because Extract cannot detect changes that were never uploaded.
 //
-// A moment in a hole, or behind a flawed object, is an error that names the nearest good moments. If the histories of
-// several clusters fit the moment, the error lists their names for [ExtractChain]. A failure leaves no file.
+// If `at` falls in a gap in the archived history, or its state depends on a missing or corrupt object, the error gives
+// the nearest recoverable times. If the histories of several clusters cover `at`, the error lists their names: pass one
+// to [ExtractChain]. On failure, no file is left behind.
 func Extract(ctx context.Context, s Store, at time.Time, file string) (got time.Time, _ error) {
 	return ExtractChain(ctx, s, "", at, file)
 }
 
-// ExtractChain is like [Extract], but takes the moment from one history. A chain has the name of its directory in the
-// store. The name of a branch, which a cloned server has left, also has an @ and a number. An empty name chooses none.
+// ExtractChain is like [Extract], but uses only the named history. Use it if several clusters have written to one store.
+//
+// Each cluster's history is called a chain, and is named after its directory in the store. If a server was cloned and
+// both copies kept archiving, the chain has branches, whose names are the chain's name followed by @ and a number. With
+// an empty name, ExtractChain is the same as Extract.
 func ExtractChain(ctx context.Context, s Store, name string, at time.Time, file string) (got time.Time, _ error) {
 	a, err := history.OpenFor(ctx, s, at)
 	if err == nil {

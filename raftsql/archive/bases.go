@@ -32,7 +32,7 @@ func (o Options) reviewPause() time.Duration {
 	return min(longestReviewPause, max(retryPause, o.Keep/8))
 }
 
-var errNoBase = errors.New("the store lacks a whole copy of the database")
+var errNoBase = errors.New("the archive store has no full copy of the database")
 
 // baseKeeper uploads a base when the newest state cannot be extracted, or takes too much work.
 type baseKeeper struct {
@@ -154,7 +154,8 @@ func (k *baseKeeper) mend(ctx context.Context, flaw *history.Flaw, r *repair) {
 		engine.ReceiveWithin(ctx, k.wake, min(wait, max(retryPause, lasted), time.Minute))
 		return
 	}
-	k.db.Log.Warn("the archive lacks objects, and gets a new copy of the database: check that its store is mounted")
+	k.db.Log.Warn("archive objects are missing or corrupt; uploading a new full copy of the database: " +
+		"check that the archive store is mounted")
 	r.failure = k.renew(ctx)
 	longest := min(time.Hour, k.Keep/8)
 	if r.failure != nil {

@@ -18,8 +18,9 @@ import (
 	"github.com/raft/raft/raftlog"
 )
 
-// Dir returns a store in a directory, which it makes if needed. Put it on another server, and mount it on all members.
-// If the mount hangs, a call returns when its context ends, and may still take effect.
+// Dir returns a Store that keeps the archive in a directory, which is created if needed. Put the directory on a server
+// outside the cluster, and mount it on all members. If the mount hangs, the store's methods return when their context is
+// done, but the operation may still complete later.
 func Dir(path string) Store { return &dir{root: path} }
 
 type dir struct {

@@ -109,7 +109,8 @@ func (u *uploader) expire(ctx context.Context, known *ages) error {
 			known.bases = slices.DeleteFunc(known.bases, func(b aged) bool { return b == base })
 			return nil
 		}
-		return fmt.Errorf("nothing expires, because %w", err)
+		return fmt.Errorf("cannot delete expired archive objects, "+
+			"because the database copy that supersedes them failed verification: %w", err)
 	}
 	var failure error
 	started := false

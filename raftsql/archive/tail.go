@@ -23,7 +23,7 @@ const (
 	readPause = 20 * time.Millisecond
 )
 
-var errForked = errors.New("the log of this cluster does not continue the archive")
+var errForked = errors.New("this cluster's Raft log has diverged from the archived history")
 
 // change is a record that the archive may lack.
 type change struct {

@@ -13,37 +13,38 @@ import (
 	"github.com/raft/raft/rafttest"
 )
 
-// Request is a command with its input.
+// Request is a raftsql command together with its input, for [Machine] to run. Create one with [Call].
 type Request struct{ command, input, options any }
 
-// Call returns the request that Command.Do would make.
+// Call returns a Request that makes [Machine] run the command with the given input and options, as Command.Do would.
 func Call[In, Out any](command *raftsql.Command[In, Out], in In, options ...raftsql.Option) Request {
 	return Request{command, in, options}
 }
 
-// Machine runs the commands of an App on every member, as version 0.4 did, under rafttest.Machine. That finds a command
-// that depends on more than its input and its Tx, such as Go's clock or the order of a map. It matters only until
-// a cluster of that version is upgraded.
+// Machine tests that an App's commands are deterministic. You need it only while a cluster still uses the format of
+// raftsql 0.4, in which every member runs every command. It runs the commands that way under rafttest.Machine, and
+// detects those that depend on anything but their input and their Tx, such as time.Now or map iteration order.
 //
 //	sqltest.Machine{App: app, Request: func(r *rand.Rand) sqltest.Request {
 //		return sqltest.Call(enqueue, fmt.Sprint("job ", r.IntN(10)))
 //	}}.Run(t)
 //
-// The commands of App.Every run in between. The clock of the database advances by jumps, from seconds to days.
+// Periodic commands (App.Every) run between the requests. The database's clock advances in jumps, from seconds to days.
 type Machine struct {
 	App *raftsql.App
-	// Request returns a random request. It must depend only on r.
+	// Request generates a random command call for the test. It must depend only on r, so that a seed reproduces the run.
 	Request func(r *rand.Rand) Request
-	// Seeds and Schedule are those of rafttest.Machine. The default is 5 seeds.
+	// Seeds is the number of random runs; the default is 5. Seeds and Schedule are passed to the fields of the same names in
+	// [rafttest.Machine].
 	Seeds    int
 	Schedule string
 }
 
-// Run fails the test if members could come to differ.
+// Run runs the simulation, and fails the test if the commands could make the members' databases diverge.
 func (m Machine) Run(t testing.TB) {
 	t.Helper()
 	if m.App == nil || m.Request == nil {
-		t.Fatal("sqltest: Machine needs App and Request")
+		t.Fatal("sqltest: Machine.App and Machine.Request must both be set")
 	}
 	program, periodic, err := command.ForTests.Program(m.App)
 	if err != nil {

@@ -1,4 +1,5 @@
-// Package sqltest tests a program of package raftsql with the tools of package rafttest.
+// Package sqltest helps to test applications that use raftsql. It runs in-process clusters with fault injection, built on
+// package rafttest.
 package sqltest
 
 import (
@@ -13,8 +14,9 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-// Cluster is a rafttest.Cluster for an App: real members on a network in memory, with real databases. It works inside
-// testing/synctest. CutOff, Heal, Crash, Stop, Wipe and the other faults are methods of the embedded Network.
+// Cluster is a test cluster for a raftsql.App, like rafttest.Cluster: real members with real databases, connected by an
+// in-memory network. It works inside testing/synctest. Inject faults with the methods of the embedded Network, such as
+// CutOff, Heal, Crash, Stop and Wipe.
 //
 //	c := sqltest.NewCluster(t, 3, app)
 //	id, err := enqueue.Do(t.Context(), c.DB(1), "hello")
@@ -25,8 +27,8 @@ type Cluster struct {
 	dbs sync.Map
 }
 
-// NewCluster starts n founders, with the ids 1 to n, and waits until their migrations have run. The members end with
-// the test. rafttest.NewNetwork describes configure.
+// NewCluster bootstraps a cluster of n members, with the ids 1 to n, and waits until the migrations have run. The members
+// stop when the test finishes. The configure functions can adjust each member's Config: see [rafttest.NewNetwork].
 func NewCluster(t testing.TB, n int, app *raftsql.App, configure ...func(*replica.Config)) *Cluster {
 	t.Helper()
 	c := &Cluster{Network: rafttest.NewNetwork(t, n, configure...), t: t, app: app}
@@ -43,7 +45,8 @@ func NewCluster(t testing.TB, n int, app *raftsql.App, configure ...func(*replic
 	return c
 }
 
-// DB returns the member with this id, from its latest start.
+// DB returns the database of the member with this id. After a restart, it returns the new instance. It fails the test if
+// the member was never started.
 func (c *Cluster) DB(id uint64) *raftsql.DB {
 	c.t.Helper()
 	db, started := c.dbs.Load(id)
@@ -53,7 +56,8 @@ func (c *Cluster) DB(id uint64) *raftsql.DB {
 	return db.(*raftsql.DB)
 }
 
-// Leader waits until a member leads and a majority follows it, and returns its id. After a minute, the test fails.
+// Leader waits until there is a leader that a majority follows, and returns its id. It fails the test if there is none
+// after a minute.
 func (c *Cluster) Leader() uint64 {
 	c.t.Helper()
 	for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(10 * time.Millisecond) {
@@ -78,7 +82,8 @@ func (c *Cluster) leads(db *raftsql.DB) bool {
 	return err == nil && db.Member().Status().Term == s.Term
 }
 
-// Start starts a member with the data on its disk, or fails the test.
+// Start starts or restarts the member with this id from the data on its disk. It fails the test if the member cannot
+// start.
 func (c *Cluster) Start(id uint64, configure ...func(*replica.Config)) *raftsql.DB {
 	c.t.Helper()
 	db, err := c.Open(id, c.app, configure...)
@@ -88,7 +93,8 @@ func (c *Cluster) Start(id uint64, configure ...func(*replica.Config)) *raftsql.
 	return db
 }
 
-// Open is like Start, but takes another version of the program, and returns the error of App.Open.
+// Open is like [Cluster.Start], but runs the given App, for example a newer version of the application. It returns the
+// error of App.Open instead of failing the test.
 func (c *Cluster) Open(id uint64, app *raftsql.App, configure ...func(*replica.Config)) (db *raftsql.DB, err error) {
 	c.t.Helper()
 	err = c.Run(id, func(cfg replica.Config) (_ io.Closer, err error) {

@@ -34,7 +34,7 @@ func handler(db *raftsql.DB, shell bool) http.Handler {
 		const largestJob = 128 << 10
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, largestJob))
 		if err != nil || !utf8.Valid(body) {
-			answer(w, nil, fmt.Errorf("%w: a job is text in UTF-8, of at most 128 KiB", errRequest))
+			answer(w, nil, fmt.Errorf("%w: a job must be UTF-8 text of at most 128 KiB", errRequest))
 			return
 		}
 		id, err := do(r, db, enqueue, string(body))
@@ -71,7 +71,7 @@ func poll(r *http.Request, db *raftsql.DB) (Job, error) {
 	lease, errLease := time.ParseDuration(cmp.Or(r.FormValue("for"), "30s"))
 	wait, errWait := time.ParseDuration(cmp.Or(r.FormValue("wait"), "0s"))
 	if errLease != nil || errWait != nil || lease <= 0 {
-		return Job{}, fmt.Errorf("%w: for and wait are durations, such as 30s or 5m", errRequest)
+		return Job{}, fmt.Errorf("%w: the parameters 'for' and 'wait' must be durations, such as 30s or 5m", errRequest)
 	}
 	waiting, cancel := context.WithTimeout(r.Context(), wait)
 	defer cancel()

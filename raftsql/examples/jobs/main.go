@@ -36,15 +36,16 @@ import (
 	"github.com/raft/raft/replica/certs"
 )
 
-var archiveDir = flag.String("archive", "", "the `directory` for the history of the database, which all members share")
+var archiveDir = flag.String("archive", "", "archive the database's history in this `directory`, which all members must share")
 
 func main() {
-	dir := flag.String("dir", "jobs-data", "the `directory` for the data of this member")
+	dir := flag.String("dir", "jobs-data", "this member's data `directory`")
 	address := flag.String("address", "127.0.0.1:7001", "the `address` at which the other members reach this one")
-	peers := flag.String("peers", "", "the `addresses` of all members, with commas (default: only this one)")
-	clients := flag.String("http", "127.0.0.1:8001", "the `address` for clients and operators")
-	certificates := flag.String("tls", "", "the `directory` with the files of raftctl certs, for members and clients")
-	shell := flag.Bool("shell", false, "allow \"raftsql shell\", with the token in RAFT_TOKEN")
+	peers := flag.String("peers", "", "comma-separated `addresses` of all members (default: only this member)")
+	clients := flag.String("http", "127.0.0.1:8001", "the HTTP listen `address` for clients and operators")
+	certificates := flag.String("tls", "", "the `directory` with TLS certificates from \"raftctl certs\", "+
+		"used for member and client connections")
+	shell := flag.Bool("shell", false, "allow \"raftsql shell\", authenticated by the token in RAFT_TOKEN")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

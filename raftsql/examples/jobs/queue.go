@@ -24,7 +24,7 @@ type Job struct {
 }
 
 var (
-	errNoJob   = errors.New("no job waits")
+	errNoJob   = errors.New("no job is waiting")
 	errNoLease = errors.New("there is no such lease: it has expired, or its job is done")
 )
 

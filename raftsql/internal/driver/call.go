@@ -14,7 +14,7 @@ import (
 // grace is how long a caller waits for SQLite to notice an interrupt. Some of its functions never look.
 const grace = 200 * time.Millisecond
 
-var errReadOnly = fmt.Errorf("raftsql: a read, or a transaction with ReadOnly, cannot write: %w", sqlite3.READONLY)
+var errReadOnly = fmt.Errorf("raftsql: cannot write in a read-only transaction (DB.Read or TxOptions.ReadOnly): %w", sqlite3.READONLY)
 
 // limits interrupt a statement. SQLite calls Err every 1,000 steps.
 type limits struct {
@@ -36,7 +36,8 @@ func (l *limits) Err() error {
 		*l.budget--
 	}
 	if l.budget != nil && *l.budget < 0 {
-		l.reached = breakdown{fmt.Errorf("raftsql: the command takes more than %d steps of SQLite: divide its work, or add an index", commandSteps)}
+		l.reached = breakdown{fmt.Errorf("raftsql: the command exceeded the limit of %d steps of SQLite's bytecode engine: "+
+			"split it into smaller commands, or add an index", commandSteps)}
 	} else if l.reached == nil {
 		l.reached = l.ended()
 	}
@@ -142,9 +143,9 @@ func (c *conn) explain(err error) error {
 	case errors.Is(err, sqlite3.CANTOPEN) && !c.files.exporting:
 		return fmt.Errorf("raftsql: an attached file is not replicated, so it must exist, and can only be read: %w", err)
 	case errors.Is(err, sqlite3.FULL) && !c.files.exporting:
-		return fmt.Errorf("raftsql: an AUTOINCREMENT has reached 2^63-1, or the database its max_page_count: %w", err)
+		return fmt.Errorf("raftsql: an AUTOINCREMENT counter has reached 2^63-1, or the database has reached its max_page_count: %w", err)
 	case strings.Contains(err.Error(), "no such module: fts"):
-		return fmt.Errorf("raftsql: of the modules for full-text search, only fts5 is there: %w", err)
+		return fmt.Errorf("raftsql: only fts5 is available for full-text search: %w", err)
 	}
 	return err
 }

@@ -17,7 +17,7 @@ type confinement struct {
 	room   atomic.Int64 // bytes that are left for rows
 }
 
-const noFiles = `the shell reaches no file of the server: for a copy of the database, use "raftctl backup"`
+const noFiles = `the SQL shell cannot access files on the server: for a copy of the database, use "raftctl backup"`
 
 // guestSettings are the pragmas that a Guest may set, beside the impersonal ones. Dumps need writable_schema.
 var guestSettings = []string{
@@ -61,7 +61,7 @@ func (r *confinement) veto(action sqlite3.AuthorizerActionCode, first, second st
 	case action == sqlite3.AUTH_PRAGMA && second != "":
 		name := strings.ToLower(first)
 		if !slices.Contains(impersonal, name) && !slices.Contains(guestSettings, name) {
-			return fmt.Sprintf("the shell cannot set the pragma %s: leave it out, or set it in the program", name)
+			return fmt.Sprintf("the shell cannot set the pragma %s: leave it out, or set it in the application", name)
 		}
 	}
 	return ""
@@ -131,7 +131,8 @@ func extensionIn(kind string, row *sqlite3.Stmt) (e extension, harmless bool) {
 
 // disable replaces a function, because the authorizer does not see one in the DEFAULT of a column.
 func (e extension) disable(c *sqlite3.Conn) error {
-	refusal := fmt.Errorf("the shell lacks the program's %s %s, which might reach a file", e.kind, e.name)
+	refusal := fmt.Errorf("the application's %s %s is disabled in the SQL shell, "+
+		"because it might access files on the server", e.kind, e.name)
 	switch e.kind {
 	case "database":
 		return c.Exec("DETACH " + sqlite3.Quote(e.name))
@@ -141,6 +142,6 @@ func (e extension) disable(c *sqlite3.Conn) error {
 		return sqlite3.CreateModule(c, e.name, nil, refuse)
 	}
 	return c.CreateFunction(e.name, e.arguments, 0, func(ctx sqlite3.Context, _ ...sqlite3.Value) {
-		ctx.ResultError(fmt.Errorf("%w: if it is harmless, register it as INNOCUOUS", refusal))
+		ctx.ResultError(fmt.Errorf("%w: if the function is harmless, register it with the flag sqlite3.INNOCUOUS", refusal))
 	})
 }

@@ -102,7 +102,8 @@ func (c *conn) setUp(hooks []func(*sqlite3.Conn) error, tolerant bool) (err erro
 		err = c.onConnect(hooks)
 	}
 	if c.files.main.wantedToWrite || !c.raw.GetAutocommit() {
-		return errors.New("a function of OnConnect must not write, or leave a transaction open: run that with DB.SQL, also PRAGMA auto_vacuum")
+		return errors.New("an OnConnect callback must not write or leave a transaction open: run writes, " +
+			"including PRAGMA auto_vacuum, through DB.SQL")
 	}
 	if err == nil && c.files.main.view.Size > 0 {
 		err = c.raw.Exec(touchSchema)

@@ -21,10 +21,12 @@ const (
 
 // The errors for the limits of a Guest.
 var (
-	errOnlyReads   = errors.New("this would write, but the shell only reads: give --write")
-	errGuestRows   = fmt.Errorf("the results need more than %d MiB: select fewer columns, add LIMIT, or query a backup", guestRows>>20)
-	errGuestFiles  = fmt.Errorf("the temporary files need more than %d GiB plus twice the database: sort fewer rows, or query a backup", guestFiles>>30)
-	errGuestMemory = fmt.Errorf("the statement needs more than %d MiB of memory: divide its work, or query a backup", guestMemory>>20)
+	errOnlyReads  = errors.New("the statement would write, but the shell only reads by default: to allow writes, give --write")
+	errGuestRows  = fmt.Errorf("the results need more than %d MiB: select fewer columns, add LIMIT, or query a backup", guestRows>>20)
+	errGuestFiles = fmt.Errorf("the temporary files need more than %d GiB plus twice the database size: sort fewer rows, "+
+		"or query a backup", guestFiles>>30)
+	errGuestMemory = fmt.Errorf("the statement needs more than %d MiB of memory: split it into smaller statements, "+
+		"or query a backup", guestMemory>>20)
 )
 
 // Guest is a session for an operator. It shares no conn with the program, and is confined: see confined.go.
@@ -103,7 +105,7 @@ func (g *Guest) run(ctx context.Context, sc *script) error {
 	readerBegins := !g.rules.writes && s.state == idle && next.kind.opens()
 	switch {
 	case len(next.parameters) > 0:
-		return errors.New("the shell has no parameters: write the values into the statement")
+		return errors.New("the shell supports no parameters such as ? or $1: write the values into the statement")
 	case next.kind == exports:
 		return errors.New(noFiles)
 	case !readerBegins:

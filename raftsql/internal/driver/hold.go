@@ -32,7 +32,8 @@ type hold struct {
 
 var (
 	errEnded     = errors.New("raftsql: the transaction was rolled back")
-	errLostState = breakdown{errors.New("raftsql: a failure has cost this connection its temporary tables, attached files and data_version: close it, and use a new one")}
+	errLostState = breakdown{errors.New("raftsql: this connection lost its temporary tables, " +
+		"attached files and data_version in an earlier failure: close it, and use a new one")}
 )
 
 // take gets the current version, and a conn for it.

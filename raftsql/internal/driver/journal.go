@@ -23,7 +23,7 @@ type journal struct {
 	number uint32
 }
 
-var errJournal = errors.New("raftsql: SQLite overwrites a page in its journal")
+var errJournal = errors.New("raftsql: internal error: SQLite tried to overwrite or truncate a page in its rollback journal")
 
 func (j *journal) bytesOf(pages int) int64 { return int64(pages) * int64(len(j.buffer)) }
 

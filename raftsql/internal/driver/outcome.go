@@ -51,9 +51,10 @@ func outcome(left effects, err error) error {
 	switch {
 	case !isCutShort(err):
 	case left.pending:
-		panic(fmt.Sprintf("raftsql: a call was cut short, but its work is not undone: %v", err))
+		panic(fmt.Sprintf("raftsql: internal error: a call was interrupted, but its changes were not rolled back: %v", err))
 	case left.commits > 0:
-		err = turn.UnknownOutcome(fmt.Errorf("raftsql: only the first transactions of the script are committed: %w", err))
+		err = turn.UnknownOutcome(fmt.Errorf("raftsql: the SQL script was interrupted after some of its transactions "+
+			"had committed: %w", err))
 	case errors.Is(err, replica.ErrUnknownOutcome):
 	case left.temporary:
 		err = turn.UnknownOutcome(fmt.Errorf("raftsql: the database is unchanged, but temporary tables may keep their changes: %w", err))

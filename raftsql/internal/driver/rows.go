@@ -47,7 +47,8 @@ func (c *conn) fetch(r *cursor, n int, keep bool) (err error) {
 		}
 		c.rules.requireRoom(bytes)
 		if bytes > mostBuffered {
-			panic(fmt.Sprintf("more than %d MiB of rows would wait in memory", mostBuffered>>20)) // to end the statement would commit it
+			panic(fmt.Sprintf("the result would need more than %d MiB of rows to be "+
+				"buffered in memory", mostBuffered>>20)) // to end the statement would commit it
 		}
 		if !more {
 			r.stmt, r.bytes = nil, bytes

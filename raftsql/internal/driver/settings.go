@@ -51,7 +51,7 @@ func (c *conn) adopt(all settings) error {
 		}
 		err := c.raw.Exec("PRAGMA " + name + " = " + sqlite3.Quote(s.value))
 		if err != nil && !errors.Is(err, sqlite3.READONLY) {
-			return fmt.Errorf("raftsql: setting the pragma %s again: %w", s.name, err)
+			return fmt.Errorf("raftsql: restoring the pragma %s on a reopened connection: %w", s.name, err)
 		}
 	}
 	return nil

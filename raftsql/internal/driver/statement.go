@@ -45,10 +45,10 @@ func (c *conn) prepare(s statement) (*prepared, error) {
 		c.personal = c.personal || s.kind == other && c.pragma.value != "" // it may have acted before a syntax error
 		return nil, err
 	} else if more, _ := token(tail); stmt == nil || more != "" {
-		return nil, errors.Join(fmt.Errorf("raftsql: cannot tell where the statement %.80q ends", s.text), stmt.Close())
+		return nil, errors.Join(fmt.Errorf("raftsql: cannot determine where the statement %.80q ends", s.text), stmt.Close())
 	}
 	if stmt.BindCount() != len(s.parameters) {
-		return nil, errors.Join(fmt.Errorf("raftsql: cannot tell the parameters of the statement %.80q", s.text), stmt.Close())
+		return nil, errors.Join(fmt.Errorf("raftsql: cannot determine the parameters of the statement %.80q", s.text), stmt.Close())
 	}
 	if s.kind == other {
 		c.notePragma(c.pragma)

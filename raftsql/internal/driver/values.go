@@ -32,7 +32,7 @@ func bindValue(s *sqlite3.Stmt, i int, value any, times sqlite3.TimeFormat) erro
 		}
 		return s.BindBlob(i, v)
 	}
-	return fmt.Errorf("raftsql: an argument has the type %T", value)
+	return fmt.Errorf("raftsql: unsupported SQL argument type %T", value)
 }
 
 // columnValue returns a copy of a column, and about its size in memory.

@@ -10,25 +10,33 @@ import (
 // This file has what errors and the status say about a transaction that a statement has begun.
 
 // errLocked is matched by each error of a writer that such a transaction keeps out.
-var errLocked = fmt.Errorf("%w: raftsql: a statement BEGIN or SAVEPOINT has begun a transaction on another connection of this pool", sqlite3.BUSY)
+var errLocked = fmt.Errorf("%w: raftsql: a BEGIN or SAVEPOINT statement started a transaction on another "+
+	"connection of this pool", sqlite3.BUSY)
 
 var (
-	errLockedByConn = fmt.Errorf("%w, and it is still open: send COMMIT or ROLLBACK on that sql.Conn, before you close it", errLocked)
-	errLockedByOpen = fmt.Errorf("%w, and it is still open: COMMIT or ROLLBACK ends it only if the pool picks that connection; "+
+	errLockedByConn = fmt.Errorf("%w, and that transaction is still open: send COMMIT or ROLLBACK on that sql.Conn, "+
+		"before you close it", errLocked)
+	errLockedByOpen = fmt.Errorf("%w, and that transaction is still open: "+
+		"COMMIT or ROLLBACK ends it only if the pool picks that connection; "+
 		"to keep statements on one connection, use BeginTx", errLocked)
-	errLockedByLost = fmt.Errorf("%w, and it was aborted: %s; to keep statements on one connection, use BeginTx", errLocked, remedyIfLost)
+	errLockedByLost = fmt.Errorf("%w, and that transaction was aborted: %s; "+
+		"to keep statements on one connection, use BeginTx", errLocked, remedyIfLost)
 )
 
 const (
-	remedyIfLost = "send ROLLBACK to the pool after a single write on it has failed"
+	remedyIfLost = "execute ROLLBACK on the connection pool after a single write (one outside a transaction) has failed on that pool"
 
-	warningIfLost = "a pool of this member refuses statements that write outside a transaction, because a transaction that a statement BEGIN or " +
-		"SAVEPOINT has begun on it was aborted, with all writes that had joined it. To recover, " + remedyIfLost +
-		", or restart the program. To prevent it, use BeginTx"
-	warningIfOpen = "a statement BEGIN or SAVEPOINT has left a transaction open on a pool of this member, past its time limit. " +
-		"Writes that get its connection join it: they return no error, but are not committed. Single writes on other connections get BUSY. " +
-		"COMMIT and ROLLBACK work only if they get that connection. A ROLLBACK, a restart or a write on another member erases all writes that have joined. " +
-		"To prevent it, use BeginTx"
+	warningIfLost = "a connection pool of this member refuses statements that write outside a transaction. " +
+		"A transaction started by BEGIN or " +
+		"SAVEPOINT on that pool was aborted, and all writes that ran in it were rolled back. To recover, " + remedyIfLost +
+		", or restart the application. To prevent this, use BeginTx"
+	warningIfOpen = "a BEGIN or SAVEPOINT statement has left a transaction open on a connection pool of this member, " +
+		"past its time limit. " +
+		"Writes that are given that transaction's connection join it: they return no error, but are not committed. " +
+		"Autocommit writes on other connections fail with BUSY. " +
+		"COMMIT and ROLLBACK work only if the pool picks that connection. A ROLLBACK, " +
+		"a restart or a write on another member erases all writes in that transaction. " +
+		"To prevent this, use BeginTx"
 )
 
 // explain returns the error for a writer that has waited for the guard in vain.
@@ -59,8 +67,9 @@ func (gs *guards) warnOnce() {
 	if warned := gs.warned.Swap(true); warned || gs.pool.Log == nil {
 		return
 	}
-	gs.pool.Log.Warn("a statement BEGIN or SAVEPOINT has left a transaction on a pool across calls: "+
-		"while it is open, writes of other callers can join it and be lost with it; once it is aborted, single writes fail until a ROLLBACK",
+	gs.pool.Log.Warn("a BEGIN or SAVEPOINT statement left a transaction open on a pooled connection: "+
+		"while it is open, writes of other callers can join it and be lost with it; if it is aborted, "+
+		"writes outside a transaction fail until ROLLBACK is executed",
 		"remedy", "use BeginTx; or keep one sql.Conn for the whole transaction, and send COMMIT or ROLLBACK before you close it")
 }
 

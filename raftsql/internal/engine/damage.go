@@ -17,7 +17,7 @@ func (e *Engine) checkStore() {
 	failure := e.machine.store.Failure()
 	e.update(func() { e.failure = failure })
 	if failure != nil {
-		e.log.Error("this member stops", "err", failure)
+		e.log.Error("this member stops, because its database storage has failed", "err", failure)
 		_ = e.Close() // Err returns the failure
 	}
 }

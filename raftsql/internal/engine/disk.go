@@ -116,7 +116,8 @@ func (s *shortage) await() (again bool) {
 	return s.patient.Load()
 }
 
-var errWaitsForRoom = errors.New("the database waits for room on the disk, to apply a change or a snapshot: end long reads, or make room")
+var errWaitsForRoom = errors.New("the database is waiting for disk space to apply a change or a snapshot: " +
+	"finish long-running reads, or free disk space")
 
 // err returns nil unless the machine waits.
 func (s *shortage) err() error {

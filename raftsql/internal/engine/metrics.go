@@ -87,24 +87,32 @@ func (e *Engine) WritePrometheus(w io.Writer) error {
 	defer r.File.Release()
 	e.update(func() { waiting = e.writer.Waiting() })
 	series("database_bytes", "gauge", "Size of the database.", r.File.Current.Size)
-	series("disk_bytes", "gauge", "Size of its files, with the versions that readers and restarts need.", e.machine.store.Usage().Disk)
-	series("disk_missing_bytes", "gauge", "What the disk lacks of the advised size.", e.missing())
+	series("disk_bytes", "gauge", "Size of the database files on disk, "+
+		"including old page versions kept for open reads and crash recovery.", e.machine.store.Usage().Disk)
+	series("disk_missing_bytes", "gauge", "Additional disk space needed to reach the recommended size for this database.", e.missing())
 	if s, exists := e.archives.worst(); exists {
-		series("archive_age_seconds", "gauge", "Age of the oldest change that the archive is not known to have.", s.Age.Seconds())
-		series("archive_rival_chains", "gauge", "Other chains in the store that fit the newest moment, so that an extraction must name one.", s.Rivals.Chains)
+		series("archive_age_seconds", "gauge", "Age of the oldest database change that is not yet known to be archived.", s.Age.Seconds())
+		series("archive_rival_chains", "gauge", "Number of competing histories (chains) that other clusters or clones wrote to "+
+			"the archive store. If above 0, extracting the newest state needs --chain.", s.Rivals.Chains)
 	}
-	series("staged_bytes", "gauge", "What has arrived of a large change.", r.File.Staged())
-	series("change_bytes_total", "counter", "Changes that this member has sent to the log.", e.counts.sent.Load())
-	series("waiting_transactions", "gauge", "Transactions of this member that wait for the turn.", waiting)
-	series("open_transaction_seconds", "gauge", "Age of the transaction that holds the turn, on any member.", r.Queues[turn.Writing].Busy.Seconds())
-	series("lost_transactions_total", "counter", "Transactions that were undone because this member lost the turn.", e.counts.lost.Load())
-	series("too_long_transactions_total", "counter", "Transactions that were undone because they kept others waiting.", e.counts.tooLong.Load())
+	series("staged_bytes", "gauge", "Bytes received so far of a large transaction or restore that is "+
+		"replicated in parts.", r.File.Staged())
+	series("change_bytes_total", "counter", "Bytes of database changes that this member has proposed "+
+		"to the Raft log.", e.counts.sent.Load())
+	series("waiting_transactions", "gauge", "Transactions on this member that are waiting for the cluster-wide write lock.", waiting)
+	series("open_transaction_seconds", "gauge", "Age of the transaction that holds the cluster-wide write "+
+		"lock, on any member.", r.Queues[turn.Writing].Busy.Seconds())
+	series("lost_transactions_total", "counter", "Transactions that were rolled back because this member lost the "+
+		"cluster-wide write lock.", e.counts.lost.Load())
+	series("too_long_transactions_total", "counter", "Transactions that were rolled back because they held the write lock too "+
+		"long while other writers waited.", e.counts.tooLong.Load())
 	committed, _ := e.Transactions()
-	series("transactions_total", "counter", "Write transactions that were called on this member, and have committed.", committed)
+	series("transactions_total", "counter", "Write transactions that were started on this member and committed.", committed)
 	series("unsuccessful_transactions_total", "counter", "Write transactions that have ended with a rollback, an error or an unknown outcome.", e.counts.unsuccessful.Load())
-	describe("transaction_duration_seconds", "histogram", "How long committed transactions took, from their first call to the answer.")
+	describe("transaction_duration_seconds", "histogram", "How long committed transactions took, "+
+		"from their first call until the commit was acknowledged.")
 	b = e.counts.committed.appendSeries(b, "transaction_duration_seconds", label)
-	describe("turn_wait_seconds", "histogram", "How long transactions have waited for the turn.")
+	describe("turn_wait_seconds", "histogram", "How long transactions waited for the cluster-wide write lock.")
 	b = e.counts.waits.appendSeries(b, "turn_wait_seconds", label)
 	_, err := w.Write(b)
 	return err

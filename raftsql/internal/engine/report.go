@@ -60,7 +60,7 @@ func (e *Engine) waitError(ctx context.Context, what string, lock turn.Lock) err
 		what += fmt.Sprintf(" in a transaction that has been open for %v", q.Busy.Round(100*time.Millisecond))
 	}
 	if q.Busy > 0 && q.Holder().Member == s.ID {
-		what += "; that is this process, so look for a write on a pool inside a transaction"
+		what += "; the lock holder is this process, so look for code that writes through the sql.DB while its own transaction is open"
 	}
 	return BlameFullDisks(s, fmt.Errorf("%w: raftsql: waiting for %s%s", ctx.Err(), what, trouble(s)))
 }
@@ -70,7 +70,8 @@ func (e *Engine) Warnings(s replica.Status) (all []string) {
 	all = e.diskWarnings()
 	e.update(func() {
 		if e.writer.Overloaded(time.Now()) {
-			all = append(all, "transactions miss their deadlines while they wait for the turn to write: send fewer, or make them shorter")
+			all = append(all, "transactions miss their deadlines while they wait for the write lock: "+
+				"send fewer write transactions, or make them shorter")
 		}
 	})
 	q := e.queue(turn.Writing)
@@ -79,7 +80,8 @@ func (e *Engine) Warnings(s replica.Status) (all []string) {
 	if q.Busy < longTransaction || mayBeOutdated {
 		return all
 	}
-	return append(all, fmt.Sprintf("%s has held the turn to write in one transaction for %v, and all other writers must wait. Unless that is a migration, look for a missing Commit or Rollback",
+	return append(all, fmt.Sprintf("%s has held the write lock in one transaction for %v, and all other writers must wait. "+
+		"Unless that is a migration, look for a missing Commit or Rollback",
 		nameOf(s, q.Holder().Member), q.Busy.Round(time.Second)))
 }
 

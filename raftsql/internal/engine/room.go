@@ -64,7 +64,7 @@ func (c *census) refusal(d demand) error {
 		}
 		if lacks && r.Silent == 0 && (r.Voter || d.rewrites) {
 			harms = harms || d.rewrites && d.added >= largeChange && !r.Full && !r.Unfit
-			lacking = append(lacking, fmt.Sprintf("member %d (%s) needs %s more", r.ID, r.Address, InMiB(d.lack(r.room))))
+			lacking = append(lacking, fmt.Sprintf("member %d (%s) needs %s more disk space", r.ID, r.Address, InMiB(d.lack(r.room))))
 		}
 	}
 	if len(lacking) == 0 || margin > 0 && !harms {
@@ -85,11 +85,12 @@ func (d demand) lack(room int64) int64 {
 func (d demand) remedy() string {
 	switch {
 	case d.rewrites:
-		return "the new database must fit beside the old one, so enlarge the disk. The room of deleted rows is reused without VACUUM"
+		return "the disk must hold both the old and the new database, so enlarge the disk. " +
+			"The space of deleted rows is reused without VACUUM"
 	case d.grows:
-		return "the database cannot grow by this transaction, so enlarge the disk, or delete rows"
+		return "this transaction would grow the database beyond the available disk space, so enlarge the disk, or delete rows"
 	}
-	return "work in smaller transactions, or enlarge the disk"
+	return "use smaller transactions, or enlarge the disk"
 }
 
 // InMiB rounds up.
@@ -207,10 +208,11 @@ func (e *Engine) RoomWarning(room int64) string {
 		return ""
 	}
 	const form = "the disk needs %s more for a database of %s. %s"
-	advice := "This member may be unable to catch up after a stop: enlarge its disk, or delete rows and run VACUUM"
+	advice := "This member may be unable to catch up after downtime: enlarge its disk, or delete rows and run VACUUM"
 	if (demand{before: size, added: pages.Step, grows: true}).of(room) > room {
-		advice = "New rows fit only in place of deleted ones, and VACUUM only if few are left: enlarge the disk, or delete rows. " +
-			"If this member then stays behind, replace it"
+		advice = "New rows can only reuse the space of deleted rows, and VACUUM has enough disk space only if few rows remain: " +
+			"enlarge the disk, or delete rows. " +
+			"If this member still does not catch up, replace it"
 	}
 	return fmt.Sprintf(form, InMiB(Advised(size)-room), InMiB(size), advice)
 }

@@ -79,7 +79,7 @@ func (e *Engine) requireCurrent(ctx context.Context, id uint64) error {
 func (e *Engine) sendChange(m turn.Message) {
 	var parts []future
 	keys := m.Batch.EncodeKeys()
-	progress := e.NewProgress("sending a large change to the members")
+	progress := e.NewProgress("replicating a large database change to the other members")
 	err := pages.Diff(m.Batch.From, m.Batch.To, m.Op.Encode(), pages.PartSize, func(part []byte, last bool) error {
 		if len(parts) == mostParts {
 			if err := outcome(parts[0]); err != nil {

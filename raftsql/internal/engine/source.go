@@ -45,7 +45,7 @@ func (e *Engine) Write(ctx context.Context) (driver.Turn, error) {
 	e.counts.waits.add(time.Since(began))
 	if ctx.Err() != nil {
 		t.Abort()
-		return nil, turn.NoEffect(e.waitError(ctx, "the turn to write", turn.Writing))
+		return nil, turn.NoEffect(e.waitError(ctx, "the write lock", turn.Writing))
 	}
 	if err := t.Err(); err != nil {
 		return nil, err
@@ -177,7 +177,7 @@ func (e *Engine) Alone(ctx context.Context, wait driver.MaxWait, f func(context.
 	case e.alone <- struct{}{}:
 		defer func() { <-e.alone }()
 	case <-waiting.Done():
-		return turn.NoEffect(e.waitError(waiting, "the lock of Alone", turn.Alone))
+		return turn.NoEffect(e.waitError(waiting, "the cluster-wide lock of DB.Alone", turn.Alone))
 	}
 	var s *turn.Solo
 	e.update(func() { s = e.writer.BeginSolo() })
@@ -187,7 +187,7 @@ func (e *Engine) Alone(ctx context.Context, wait driver.MaxWait, f func(context.
 	case <-s.Failed:
 		return s.Err
 	case <-waiting.Done():
-		return turn.NoEffect(e.waitError(waiting, "the lock of Alone", turn.Alone))
+		return turn.NoEffect(e.waitError(waiting, "the cluster-wide lock of DB.Alone", turn.Alone))
 	}
 	held, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -36,7 +36,7 @@ func (m *Machine) StartAt(index uint64) {
 	m.publish()
 }
 
-var errCleared = turn.NoEffect(errors.New("raftsql: this member is restoring the database of another one: try again"))
+var errCleared = turn.NoEffect(errors.New("raftsql: this member is restoring its database from another member's snapshot: try again"))
 
 // Clear makes the machine Blank, also on the disk. It refuses reads until Restore has ended.
 func (m *Machine) Clear() error {

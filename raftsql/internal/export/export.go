@@ -38,7 +38,8 @@ func Run(dir, file string, o Options) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, raft.ErrDataLoss), errors.Is(err, syscall.EIO), errors.Is(err, replica.ErrConfig) && hasOnlyDatabase(dir):
-		return fmt.Errorf(`raftsql: exporting %s: %w. Export another member. If none is whole, use "raftsql export --salvage" with all their directories`, dir, err)
+		return fmt.Errorf(`raftsql: exporting %s: %w. Export another member. If no member's data is intact, `+
+			`use "raftsql export --salvage" with all their data directories`, dir, err)
 	}
 	return fmt.Errorf("raftsql: exporting %s: %w", dir, pages.Explain(err))
 }

@@ -60,7 +60,7 @@ type salvage struct {
 func (s *salvage) run(t *target, dirs []string, progress func(int64)) error {
 	for _, dir := range dirs {
 		if _, err := os.ReadDir(dir); err != nil {
-			return fmt.Errorf("%w: the directory of a member cannot be read: %w", replica.ErrConfig, err)
+			return fmt.Errorf("%w: a member's data directory cannot be read: %w", replica.ErrConfig, err)
 		}
 		if err := t.requireOutside(dir); err != nil {
 			return err
@@ -94,7 +94,7 @@ func (s *salvage) readFirst(dirs []string) (others []string, _ error) {
 		s.result = newWreck(s.ctx, dir, s.target.out, s.flat)
 		err := s.result.read()
 		if err == nil && first != nil {
-			s.result.doubt("The file is from %s, because %s gives no database: %v.", dir, dirs[0], first)
+			s.result.doubt("The file is from %s, because no database could be read from %s: %v.", dir, dirs[0], first)
 		}
 		if !errors.Is(err, raft.ErrDataLoss) && !errors.Is(err, replica.ErrConfig) {
 			return slices.Concat(dirs[:i], dirs[i+1:]), err
@@ -102,7 +102,8 @@ func (s *salvage) readFirst(dirs []string) (others []string, _ error) {
 		first = cmp.Or(first, err)
 	}
 	if errors.Is(first, raft.ErrDataLoss) {
-		return nil, fmt.Errorf("%w. Only a checkpoint knows the order of the blocks: add another member's directory, or use a backup", first)
+		return nil, fmt.Errorf("%w. The database cannot be rebuilt without its checkpoint file, "+
+			"which records the order of its blocks: add another member's data directory, or use a backup", first)
 	}
 	return nil, first
 }
@@ -122,7 +123,7 @@ func (s *salvage) mend(others []string) error {
 			return err
 		}
 		if found := before - s.flat.Flaws(); found > 0 {
-			s.result.doubt("Blocks found in %s by their checksum alone, which can fit by chance: %d.", dir, found)
+			s.result.doubt("Replacement blocks found in %s by checksum alone (a checksum can match by chance): %d.", dir, found)
 		}
 	}
 	return nil
@@ -145,9 +146,10 @@ func (s *salvage) consult(dir string) error {
 	case errors.Is(err, raftlog.ErrLocked), errors.Is(pages.Explain(err), raftlog.ErrFull):
 		return fmt.Errorf("%s: %w", dir, err)
 	case err != nil:
-		s.result.remark("%s gives no database: %v.", dir, err)
+		s.result.remark("No database could be read from %s: %v.", dir, err)
 	case donor.isAheadOf(s.result):
-		s.result.doubt("%s has later transactions, up to entry %d. If it is of the same cluster, export again, and name it first.", dir, donor.Index)
+		s.result.doubt("%s has later transactions, up to entry %d. If that directory belongs to the same cluster, export again, "+
+			"and name it first on the command line.", dir, donor.Index)
 	}
 	known := s.result.Index
 	if err == nil {
@@ -157,7 +159,7 @@ func (s *salvage) consult(dir string) error {
 		s.result.doubt("Later transactions may be missing: %s had applied entry %d.", dir, applied)
 	}
 	if taken := before - s.flat.Flaws(); taken > 0 {
-		s.result.remark("Damaged blocks replaced from %s: %d.", dir, taken)
+		s.result.remark("Corrupt blocks replaced from %s: %d.", dir, taken)
 	}
 	return nil
 }

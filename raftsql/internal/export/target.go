@@ -25,7 +25,7 @@ type target struct {
 func newTarget(file string) (*target, error) {
 	parent, name := filepath.Split(file)
 	if name == "" {
-		return nil, fmt.Errorf("%w: %q is not the name of a file", replica.ErrConfig, file)
+		return nil, fmt.Errorf("%w: %q is not a file name", replica.ErrConfig, file)
 	}
 	parent, err := resolve(parent)
 	if err != nil {
@@ -39,7 +39,8 @@ func newTarget(file string) (*target, error) {
 	}
 	for _, suffix := range []string{"-wal", "-journal"} {
 		if _, err := os.Lstat(t.path + suffix); err == nil {
-			return nil, fmt.Errorf("SQLite would mix the export with the rest of another database: %w", errExists(file+suffix))
+			return nil, fmt.Errorf("SQLite would mix the export with a leftover journal or WAL file of "+
+				"another database: %w", errExists(file+suffix))
 		}
 	}
 	return t, nil
@@ -78,7 +79,8 @@ func (t *target) liesIn(dir string) bool {
 func (t *target) requireOutside(dir string) error {
 	for _, part := range []string{".", "log", "snapshots", "sqlite"} { // each may be a link to another disk
 		if t.liesIn(filepath.Join(dir, part)) {
-			return fmt.Errorf("%w: %s is inside the directory of the member, which must not change: choose a place outside", replica.ErrConfig, t.path)
+			return fmt.Errorf("%w: %s is inside the member's data directory, which an export must not change: "+
+				"choose a path outside it", replica.ErrConfig, t.path)
 		}
 	}
 	return nil

@@ -82,11 +82,11 @@ func (w *wreck) buildFromDamaged(damage error) error {
 	}
 	if err == nil && !source.Unsure {
 		err = w.buildFrom(source)
-		w.remark("The checkpoint was damaged, and is corrected by its checksum.")
+		w.remark("The checkpoint file was corrupt; the export corrected the error by using the file's checksum.")
 		return err
 	}
 	if failed := w.buildFrom(nil); failed == nil && (w.Whole() || source == nil) {
-		w.remark("The checkpoint is damaged, so the file is made from the log.")
+		w.remark("The database checkpoint is corrupt, so the exported file was made from the log.")
 		return nil
 	}
 	if source == nil {
@@ -94,7 +94,7 @@ func (w *wreck) buildFromDamaged(damage error) error {
 	}
 	w.unsure = true
 	err = w.buildFrom(source)
-	w.doubt("The file may be older than stated: %v.", damage)
+	w.doubt("The exported file may be older than stated: %v.", damage)
 	return err
 }
 
@@ -102,7 +102,7 @@ func (w *wreck) buildFromDamaged(damage error) error {
 func (w *wreck) buildFrom(source *pages.FlatSource) error {
 	s := &w.state
 	if err := w.begin(source); errors.Is(err, raft.ErrDataLoss) {
-		w.doubt("Rows may be wrong, and later transactions missing: %v.", err) // a file of version 0.4
+		w.doubt("Rows may be wrong, and later transactions may be missing: %v.", err) // a file of version 0.4
 		return nil
 	} else if err != nil {
 		return err
@@ -133,7 +133,7 @@ func (w *wreck) begin(source *pages.FlatSource) error {
 		err := json.Unmarshal(source.Note, &s.note)
 		if err != nil || source.Unsure && (s.Format != engine.Pages || s.Index == 0) {
 			s.note = note{Format: engine.Pages}
-			w.noLog = errors.New("the checkpoint has lost its place in the log")
+			w.noLog = errors.New("the checkpoint's Raft log index is unreadable, so the log cannot be replayed")
 		}
 	}
 	if s.Format == engine.Pages {
@@ -196,9 +196,9 @@ func (w *wreck) compareWithMark() {
 	committed := w.applied()
 	switch {
 	case committed > w.Index && w.Index > 0:
-		w.doubt("The file lacks the entries %d to %d, which the member had applied.", w.Index+1, committed)
+		w.doubt("The exported file lacks the entries %d to %d of the Raft log, which the member had applied.", w.Index+1, committed)
 	case committed < w.changed && committed > 0:
-		w.doubt("The file includes transactions after entry %d, which may never have been committed.", committed)
+		w.doubt("The exported file includes transactions after log entry %d, which may never have been committed.", committed)
 	}
 }
 

@@ -65,7 +65,8 @@ func (x *Executor) step(ctx context.Context) error {
 		}
 	}
 	if a.problem != nil {
-		x.Log.Error("this program cannot use the database, and refuses all calls", "err", a.problem)
+		x.Log.Error("the application's migrations failed or do not match the database; "+
+			"this member rejects all database calls", "err", a.problem)
 	}
 	// Reads need no announcement, so they also work while a full disk refuses that.
 	x.agreed.Store(x.withCommon(a))
@@ -156,7 +157,7 @@ func (x *Executor) judge(abilities []string) (final bool, _ error) {
 		if address, certain := a.lacking(status, ability); certain {
 			return true, fmt.Errorf("raftsql: member %s does not know %s: upgrade or remove that member first", address, ability)
 		} else if address != "" {
-			return false, fmt.Errorf("raftsql: member %s has not said yet which commands it knows", address)
+			return false, fmt.Errorf("raftsql: member %s has not yet announced which commands it supports", address)
 		}
 	}
 	x.agreed.CompareAndSwap(a, x.withCommon(a)) // the members have changed

@@ -52,7 +52,7 @@ func waitsFor(c *state.Catalog, s replica.Status) error {
 		if !slices.Contains(c.Abilities[m.ID], hasPages) {
 			return fmt.Errorf("member %s %w: upgrade or remove it", m.Address, ErrNotUpgraded)
 		} else if m.Unfit || m.Silent > 0 {
-			return fmt.Errorf("member %s does not work: start or remove it", m.Address)
+			return fmt.Errorf("member %s is unreachable or unhealthy: start or remove it", m.Address)
 		}
 	}
 	return nil
@@ -71,7 +71,7 @@ func (x *Executor) Obstacle(s replica.Status) error {
 	if why == nil {
 		return nil
 	}
-	return fmt.Errorf("raftsql: the cluster still has the format of version 0.4, without DB.SQL, because %w", why)
+	return fmt.Errorf("raftsql: the cluster still uses the format of version 0.4, which does not support DB.SQL, because %w", why)
 }
 
 // vouch answers each pause with the sum of this member's rows.
@@ -88,7 +88,7 @@ func (x *Executor) vouch(ctx context.Context) {
 		}
 		sum, err := x.calls.SumOfRows("raftsql_state", "raftsql_members") // notes change these
 		if err != nil {
-			x.Log.Error("this member cannot read its rows", "err", err)
+			x.Log.Error("this member cannot read its rows to compare them with the other members before the format upgrade", "err", err)
 			sum = fmt.Sprint("unreadable on ", own)
 		}
 		_, _ = x.do(ctx, state.NewNote(^own, name, sum)) // the next round finds it missing
@@ -145,7 +145,7 @@ func (x *Executor) leadOnce(ctx context.Context) {
 				return
 			}
 			if err.Error() != last.why {
-				x.Log.Error("the cluster cannot switch to pages, and goes on in the format of version 0.4", "err", err)
+				x.Log.Error("the cluster cannot switch to page replication, and continues to use the format of version 0.4", "err", err)
 			}
 			last = newSetback(err.Error(), s)
 			if errors.Is(err, errNoRoom) {
@@ -195,7 +195,7 @@ func (x *Executor) attempt(ctx context.Context) error {
 	if err := x.requireRoom(ctx); err != nil {
 		return err
 	}
-	x.Log.Info("all members are upgraded: pausing the commands, to compare the rows and switch to pages")
+	x.Log.Info("all members are upgraded: pausing commands to compare the members' data and switch to page replication")
 	name := rand.Text()
 	if _, err := x.do(ctx, state.NewNote(state.Switch, state.Paused, name)); err != nil {
 		return err

@@ -18,7 +18,7 @@ type Candidate struct {
 type Ambiguity []Candidate
 
 func (a Ambiguity) Error() string {
-	return "several clusters have written to this archive, and none is known to continue the others. " +
+	return "several clusters have written to this archive, and it is unclear which cluster's history to use. " +
 		"Name one, with --chain or archive.ExtractChain: " + describe(a)
 }
 
@@ -73,7 +73,7 @@ func (a *Archive) errUnknownName() error {
 	for _, l := range a.Lines {
 		all = append(all, Candidate{Name: l[0].Chain.String(), Line: l})
 	}
-	return fmt.Errorf("there is no chain or branch %q. The chains are %s", a.Chosen, describe(all))
+	return fmt.Errorf("the archive has no chain (cluster history) or branch named %q. The chains are %s", a.Chosen, describe(all))
 }
 
 // Newest returns the history of the newest state. The error may be an Ambiguity.
@@ -106,8 +106,9 @@ func (a *Archive) lineAt(ctx context.Context, at int64) (Line, error) {
 		return branches[0], nil
 	}
 	if flawed, found := branches[0].hidesBranch(ctx, a.store, at); found {
-		return nil, fmt.Errorf("%s cannot be read, and the other piece with this moment may be from a cloned server. "+
-			"If there was no clone, give --chain %v, or use archive.ExtractChain", flawed.Name(), l.chain())
+		return nil, fmt.Errorf("%s cannot be read, and the other archive object that covers the requested time may be from a "+
+			"cloned server. "+
+			"If no server was cloned, pass --chain %v, or use archive.ExtractChain", flawed.Name(), l.chain())
 	}
 	return branches[0], nil
 }

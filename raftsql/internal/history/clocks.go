@@ -74,14 +74,15 @@ func (t times) doubt(at int64) error {
 		return nil
 	}
 	if t.isBackdated(chosen, at) {
-		return fmt.Errorf("the clock of a member was wrong, and this moment may lie before the archive's beginning. "+
-			"The state that fits has the exact time %s", stamp(time.Unix(0, t[chosen])))
+		return fmt.Errorf("a member's clock was wrong, and the requested time may be before the archive's beginning. "+
+			"The matching database state has the exact time %s", stamp(time.Unix(0, t[chosen])))
 	}
 	other := t.rival(chosen, at)
 	if other < 0 {
 		return nil
 	}
-	return fmt.Errorf("the clock of a member was wrong, so two states fit this moment. Choose one by its exact time: %s or %s",
+	return fmt.Errorf("a member's clock was wrong, so two states of the database match the requested time. "+
+		"Choose one by its exact time: %s or %s",
 		stamp(time.Unix(0, t[other])), stamp(time.Unix(0, t[chosen])))
 }
 

@@ -43,7 +43,8 @@ func Open(ctx context.Context, s Store) (*Archive, error) {
 		all = all[n:]
 	}
 	if err == nil && len(a.Lines) == 0 {
-		err = errors.New("there is no archive: give the same place as to archive.Run, and check that this has run")
+		err = errors.New("there is no archive at this location: use the store that the application passes to archive.Run, " +
+			"and check that archiving has run")
 	}
 	return a, err
 }
@@ -80,10 +81,10 @@ func (a *Archive) Extract(ctx context.Context, at time.Time, file string) (got t
 	return got, nil
 }
 
-var errHole = errors.New("the archive has a hole there, or does not reach back so far")
+var errHole = errors.New("the archive has a gap at that time, or does not reach back that far")
 
 func (a *Archive) errOutOfReach(at int64, why error) error {
-	return fmt.Errorf("this moment cannot be brought back: %w. %s", why, a.nearest(at))
+	return fmt.Errorf("cannot extract the database as of the requested time: %w. %s", why, a.nearest(at))
 }
 
 // fill tries another route after each flaw. `why` is the reason if there is none.
@@ -154,11 +155,11 @@ func (a *Archive) nearest(at int64) string {
 	}
 	switch {
 	case before == "" && after == "":
-		return "It has no good moment"
+		return "The archive has no recoverable point in time"
 	case before == "" || after == "":
-		return "The nearest good moment is " + before + after
+		return "The nearest recoverable time is " + before + after
 	}
-	return fmt.Sprintf("The nearest good moments are %s and %s", before, after)
+	return fmt.Sprintf("The nearest recoverable times are %s and %s", before, after)
 }
 
 // follow returns the time of the last change.

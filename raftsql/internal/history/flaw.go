@@ -23,7 +23,7 @@ func (f *Flaw) Error() string {
 	case errors.Is(f.Cause, fs.ErrNotExist):
 		return f.Object.Name() + " is missing"
 	}
-	return fmt.Sprintf("%s is damaged: %v", f.Object.Name(), f.Cause)
+	return fmt.Sprintf("%s is corrupt: %v", f.Object.Name(), f.Cause)
 }
 
 // Unwrap returns raft.ErrDataLoss, or the error of the store.

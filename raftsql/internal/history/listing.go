@@ -19,7 +19,7 @@ const (
 )
 
 // ErrUnordered may also come from a Store, but only after it has yielded all names.
-var ErrUnordered = errors.New("the store does not list its names in ascending order")
+var ErrUnordered = errors.New("the archive store does not list object names in ascending order")
 
 // each calls visit until that returns false. It passes over other files, but stops at one that is greater than `until`.
 func each(ctx context.Context, s Store, after, until string, visit func(Object) bool) error {

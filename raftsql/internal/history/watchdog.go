@@ -11,7 +11,7 @@ import (
 // patience is how long a call of a Store may show no progress.
 const patience = time.Minute
 
-var errHangs = fmt.Errorf("the store has made no progress for %v or more", patience)
+var errHangs = fmt.Errorf("the archive store has made no progress for %v or more", patience)
 
 // watchdog cancels a call of a Store that hangs.
 type watchdog struct {

@@ -15,7 +15,7 @@ const partHead = 37
 // PartSize is about the size of all parts but the last.
 const PartSize = 256 << 10
 
-var errMalformed = errors.New("raftsql: a change of the database is malformed")
+var errMalformed = errors.New("raftsql: a replicated database change is malformed")
 
 type part struct {
 	base uint64
@@ -235,7 +235,7 @@ func (v *View) patchBlock(n int64, sum uint32, runs []byte, put func(int64, *blo
 	}
 	b := newBlock(data)
 	if b.sum != sum {
-		return nil, v.store.damage("block %d is not that from which a change was made", n)
+		return nil, v.store.damage("block %d has a wrong checksum after a replicated change was applied to it", n)
 	}
 	return rest, put(n, b)
 }

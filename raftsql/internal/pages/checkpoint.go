@@ -58,7 +58,8 @@ func readHead(r io.Reader, magic string) (h head, note []byte, _ error) {
 		return h, nil, err
 	}
 	if string(found) != magic {
-		return h, nil, fmt.Errorf("raftsql: the format %q is of another program, or of a later version of raftsql", found)
+		return h, nil, fmt.Errorf("raftsql: unknown file format %q: it was written by another application, "+
+			"or by a newer version of raftsql", found)
 	}
 	if err := binary.Read(r, le, &h); err != nil {
 		return h, nil, err
@@ -163,7 +164,7 @@ func (s *Store) load(f *File) (note []byte, _ error) {
 	}
 	end := len(data) - crc32.Size
 	if end <= 0 || crc32.Checksum(data[:end], castagnoli) != le.Uint32(data[end:]) {
-		return nil, s.damage("its checkpoint has a wrong checksum")
+		return nil, s.damage("the checkpoint file has a wrong checksum")
 	}
 	r := bytes.NewBuffer(data[:end])
 	h, note, err := readHead(r, checkpointMagic)
@@ -171,7 +172,7 @@ func (s *Store) load(f *File) (note []byte, _ error) {
 		return nil, err
 	}
 	if int64(r.Len()) != rowSize*(h.Current.blocks()+h.Staged.blocks()) {
-		return nil, s.damage("its checkpoint has a wrong length")
+		return nil, s.damage("the checkpoint file has a wrong length")
 	}
 	f.Current.Version, f.parts = h.Current, h.Parts
 	if f.parts > 0 {

@@ -80,7 +80,7 @@ func TestMalformedSnapshotIsRefused(t *testing.T) {
 		data []byte
 		want string
 	}{
-		"another version":    {rawHead("raftsql snapshot 2\n", head{}), "later version"},
+		"another version":    {rawHead("raftsql snapshot 2\n", head{}), "newer version"},
 		"a huge note":        {rawHead(snapshotMagic, head{NoteSize: 2 << 20}), "malformed"},
 		"a huge file":        {rawHead(snapshotMagic, head{Current: Version{Size: MaxSize + 1}}), "malformed"},
 		"a huge staged file": {rawHead(snapshotMagic, head{Staged: Version{Size: MaxSize + 1}}), "malformed"},

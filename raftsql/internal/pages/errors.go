@@ -47,7 +47,7 @@ func (s *Store) fail(err error) error {
 }
 
 func (s *Store) damage(format string, args ...any) error {
-	return fmt.Errorf("%w: raftsql: the database in %s is damaged: %s", raft.ErrDataLoss, s.disk.Dir, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: raftsql: the database in %s is corrupt: %s", raft.ErrDataLoss, s.disk.Dir, fmt.Sprintf(format, args...))
 }
 
 // failWrite returns the error for a write that has failed, and keeps it unless its cause may pass.

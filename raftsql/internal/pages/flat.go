@@ -41,10 +41,10 @@ type flaw struct {
 }
 
 var (
-	errFlawedSum  = fmt.Errorf("it has a wrong checksum: %w", raft.ErrDataLoss)
-	errFlawedFile = fmt.Errorf("that file is missing or too short: %w", raft.ErrDataLoss)
-	errFlawedRow  = fmt.Errorf("the checkpoint may have lost its place: %w", raft.ErrDataLoss)
-	errFlawedBase = fmt.Errorf("it is not that from which a change was made: %w", raft.ErrDataLoss)
+	errFlawedSum  = fmt.Errorf("the block has a wrong checksum: %w", raft.ErrDataLoss)
+	errFlawedFile = fmt.Errorf("the block's data file is missing or too short: %w", raft.ErrDataLoss)
+	errFlawedRow  = fmt.Errorf("the block's location may be missing from the corrupt checkpoint file: %w", raft.ErrDataLoss)
+	errFlawedBase = fmt.Errorf("the block has a wrong checksum after a change from the Raft log was applied to it: %w", raft.ErrDataLoss)
 )
 
 // NewFlat takes two empty files. It calls progress for each block that it writes.
@@ -236,7 +236,7 @@ func (f *Flat) Damaged(yield func(block int64, why error) bool) {
 			place = fmt.Sprintf(", in %s at byte %d,", segmentName(w.at.segment()), w.at.position()*BlockSize)
 		}
 		if errors.Is(w.cause, raft.ErrDataLoss) {
-			verdict = "is damaged"
+			verdict = "is corrupt"
 		}
 		if !yield(n, fmt.Errorf("block %d%s %s: %w", n, place, verdict, w.cause)) {
 			return

@@ -50,7 +50,7 @@ func openSource(dir string, load func(*FlatSource) error) (*FlatSource, error) {
 const residue = 0x48674bc7 // the CRC-32C of any data that end in their own
 
 func (s *FlatSource) damage() error {
-	return fmt.Errorf("%s is damaged: %w", s.file.Name(), raft.ErrDataLoss)
+	return fmt.Errorf("%s is corrupt: %w", s.file.Name(), raft.ErrDataLoss)
 }
 
 func (s *FlatSource) loadHead() error {

@@ -67,8 +67,9 @@ func (s *Store) require(room func() int64, taken int64) error {
 	if room() >= Step {
 		return nil
 	}
-	return fmt.Errorf("raftsql: %w: %s has no room for this statement, after %d MiB: enlarge the disk, end long reads, "+
-		"or change fewer rows at a time; VACUUM needs twice the room of the remaining rows",
+	return fmt.Errorf("raftsql: %w: %s ran out of disk space for this statement after %d MiB: enlarge the disk, "+
+		"finish long-running reads, "+
+		"or change fewer rows at a time; VACUUM needs twice the space of the remaining rows",
 		raftlog.ErrFull, s.disk.Dir, taken>>20)
 }
 

@@ -31,7 +31,7 @@ var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 	zeros      content
 
-	errReleased = errors.New("raftsql: this version of the database is no longer open")
+	errReleased = errors.New("raftsql: the database snapshot that this call reads has already been released")
 )
 
 type content [BlockSize]byte
@@ -107,7 +107,7 @@ type View struct {
 func (v *View) Clone() *View {
 	c := v.CloneIfOpen()
 	if c == nil {
-		panic(fmt.Sprintf("pages: version %x is cloned after its release", v.ID))
+		panic(fmt.Sprintf("pages: Clone called on database version %x after it was released", v.ID))
 	}
 	return c
 }
@@ -241,7 +241,7 @@ func (v *View) WriteTo(w io.Writer) (int64, error) {
 // WriteAt implements io.WriterAt, for a draft.
 func (v *View) WriteAt(p []byte, at int64) (n int, _ error) {
 	if at+int64(len(p)) > MaxSize {
-		return 0, errors.New("raftsql: the database would have more than 1 TiB")
+		return 0, errors.New("raftsql: the database would exceed the size limit of 1 TiB")
 	}
 	v.touch()
 	for n < len(p) {
@@ -275,7 +275,7 @@ func (v *View) Truncate(size int64) error {
 
 func (v *View) touch() {
 	if v.draft == 0 {
-		panic(fmt.Sprintf("pages: version %x is written, but is no draft", v.ID))
+		panic(fmt.Sprintf("pages: write to database version %x, which is read-only", v.ID))
 	}
 	v.ID = v.draft
 }

@@ -16,7 +16,8 @@ import (
 // DropFormer removes the tables that only version 0.4 needs.
 const DropFormer = "DROP TABLE IF EXISTS raftsql_state; DROP TABLE IF EXISTS raftsql_members"
 
-const sayVersion = "To say that it has run the first N migrations, run this in a copy, and restore that: CREATE TABLE raftsql_version AS SELECT N"
+const sayVersion = "To declare that the database has run the first N migrations, run this in a copy of the file, " +
+	"and restore the copy: CREATE TABLE raftsql_version AS SELECT N"
 
 // Adopt gives a file all migrations. model is an empty database, in which it finds out what they make.
 func (m Migrations) Adopt(ctx context.Context, file, model *driver.Pool) error {
@@ -26,7 +27,8 @@ func (m Migrations) Adopt(ctx context.Context, file, model *driver.Pool) error {
 		}
 		switch done, err := m.done(tx); {
 		case done > len(m):
-			return fmt.Errorf("the database has a newer schema: it has run %d migrations, and this program has %d. Restore it with a later version", done, len(m))
+			return fmt.Errorf("the database has a newer schema: it has run %d migrations, but this application has only %d. "+
+				"Restore it with a newer version of the application", done, len(m))
 		case err != nil || done > 0:
 			return err
 		}
@@ -98,7 +100,8 @@ func (m Migrations) adoptPlain(tx *sql.Tx, versions []parts) error {
 		return err
 	}
 	if has, err = partsOf(tx); err == nil && has.lacks(latest) != "" {
-		return fmt.Errorf("even after the migrations, the database lacks %.500s: add that in a copy", has.lacks(latest))
+		return fmt.Errorf("even after the migrations, the database lacks %.500s: add what is missing to a copy of the file, "+
+			"and restore the copy", has.lacks(latest))
 	}
 	return err
 }
@@ -120,7 +123,8 @@ func (m Migrations) versionOf(tx *sql.Tx, has parts, versions []parts) (done int
 	case 1:
 		return fitting[0], fitting[0] < len(versions)-1, nil // the next migration makes a part that it lacks
 	}
-	return 0, false, fmt.Errorf("the names in the database do not tell whether it has run migration %d. %s", fitting[1], sayVersion)
+	return 0, false, fmt.Errorf("cannot tell from the names of its tables, "+
+		"columns and indexes whether the database has run migration %d. %s", fitting[1], sayVersion)
 }
 
 // fittingVersions returns the numbers of the versions that have the same parts, of those that migrations make.

@@ -17,13 +17,14 @@ func Check(tx *sql.Tx, sealed bool) error {
 	}
 	switch found, err := column(tx, "PRAGMA integrity_check(3)"); {
 	case isDamage(err):
-		return fmt.Errorf("the database is damaged: %w", err)
+		return fmt.Errorf("the database is corrupt: %w", err)
 	case err != nil:
 		return fmt.Errorf("the database cannot be checked; if it needs a function or a collation, add that with App.OnConnect: %w", err)
 	case strings.HasPrefix(found[0], "CHECK constraint"):
-		return fmt.Errorf("the database is damaged, or has rows that break a constraint; correct those in a copy: %q", found)
+		return fmt.Errorf("the database is corrupt, or has rows that break a constraint; fix those rows in a copy of the file, "+
+			"and restore the copy: %q", found)
 	case found[0] != "ok":
-		return fmt.Errorf("the database is damaged: %q", found)
+		return fmt.Errorf("the database is corrupt: %q", found)
 	}
 	tables, err := column(tx, "SELECT name FROM sqlite_schema WHERE type = 'table'")
 	if err == nil && len(tables) == 0 {
@@ -31,7 +32,8 @@ func Check(tx *sql.Tx, sealed bool) error {
 	}
 	for _, name := range tables {
 		if _, err := tx.Exec("SELECT 1 FROM pragma_table_info(?)", name); err != nil {
-			return fmt.Errorf("the virtual table %q cannot be read; add its module with App.OnConnect, or drop it in a copy: %w", name, err)
+			return fmt.Errorf("the virtual table %q cannot be read; add its module with App.OnConnect, "+
+				"or drop the table in a copy of the file, and restore the copy: %w", name, err)
 		}
 	}
 	return err
@@ -52,12 +54,12 @@ func checkStructure(tx *sql.Tx) error {
 	found, err := column(tx, "PRAGMA ignore_check_constraints = ON; PRAGMA quick_check(1)")
 	switch _, ofSQL := errors.AsType[sqlite3.ErrorCode](err); {
 	case isDamage(err) && !errors.Is(err, sqlite3.CORRUPT_VTAB):
-		return fmt.Errorf("the database is damaged: %w", err)
+		return fmt.Errorf("the database is corrupt: %w", err)
 	case ofSQL: // a row or a virtual table cannot be evaluated, so the seal must do
 	case err != nil:
 		return err
 	case strings.HasPrefix(found[0], "***") && !strings.HasSuffix(found[0], "never used"):
-		return fmt.Errorf("the database is damaged: %q", found)
+		return fmt.Errorf("the database is corrupt: %q", found)
 	}
 	return nil
 }

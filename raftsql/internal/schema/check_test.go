@@ -30,9 +30,9 @@ func TestFindingsOfSQLiteAreRecognized(t *testing.T) {
 		malformed bool
 	}{
 		"INSERT INTO t VALUES (-1)":                     {says: "break a constraint"},
-		"DELETE FROM sqlite_schema WHERE name = 'u'":    {says: "is damaged:"},
-		"UPDATE sqlite_schema SET rootpage = 2":         {says: "is damaged:"},
-		"UPDATE sqlite_schema SET sql = 'CREATE TABLE'": {says: "is damaged:", malformed: true},
+		"DELETE FROM sqlite_schema WHERE name = 'u'":    {says: "is corrupt:"},
+		"UPDATE sqlite_schema SET rootpage = 2":         {says: "is corrupt:"},
+		"UPDATE sqlite_schema SET sql = 'CREATE TABLE'": {says: "is corrupt:", malformed: true},
 	} {
 		err := Check(edited(t, script), false)
 		assert.ErrorContains(t, err, want.says, script)

@@ -121,7 +121,8 @@ func (m Migrations) apply(tx *sql.Tx, i int) error {
 		err = tx.QueryRow(orphans).Scan(&after)
 	}
 	if err == nil && after > before {
-		err = fmt.Errorf("it leaves %d rows whose FOREIGN KEY leads nowhere; ON DELETE has no effect in a migration", after)
+		err = fmt.Errorf("the migration leaves %d rows that violate a FOREIGN KEY constraint (the reference leads nowhere); "+
+			"ON DELETE actions do not run in a migration", after)
 	}
 	if err != nil {
 		return fmt.Errorf("raftsql: migration %d has failed, and changed nothing: %w", i+1, err)

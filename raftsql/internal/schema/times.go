@@ -30,7 +30,8 @@ func OtherTimes(tx *sql.Tx) (string, error) {
 			}
 			for _, text := range texts {
 				if form := formOf(text); form != "" {
-					return fmt.Sprintf("the column %q of %q has times like %q, which would compare wrongly with those that this program writes: "+
+					return fmt.Sprintf("the column %q of %q has times like %q, "+
+						"which would compare wrongly with the time format that this application writes: "+
 						"call App.WriteTimes(raftsql.%s) before Open", name, table, text, form), nil
 				}
 			}

@@ -89,13 +89,13 @@ func (f failure) Error() string {
 	text := fmt.Sprintf("line %d: %s", f.line, strings.TrimPrefix(f.cause.Error(), "raftsql: "))
 	text = strings.TrimSuffix(text, ": sqlite3: authorization denied: not authorized")
 	if errors.Is(f.cause, context.DeadlineExceeded) {
-		text += "\nThe time is up: give a longer --timeout, or divide the work."
+		text += "\nThe script timed out: pass a longer --timeout, or split the script."
 	}
 	if f.began != 0 && !errors.Is(f.cause, replica.ErrUnknownOutcome) {
 		text += fmt.Sprintf("\nThe transaction from line %d is rolled back.", f.began)
 	}
 	if f.committed {
-		text += "\nWhat the script has committed before stays: do not run that again."
+		text += "\nTransactions that the script committed before the error remain committed: do not run them again."
 	}
 	return text
 }

@@ -22,7 +22,8 @@ const (
 
 var (
 	// ErrLost is the error of a transaction that may simply run again.
-	ErrLost = NoEffect(errors.New("raftsql: this member lost the turn to write, because its changes did not reach the others in time: repeat the transaction"))
+	ErrLost = NoEffect(errors.New("raftsql: this member lost the write lock, " +
+		"because its changes did not reach the other members in time: retry the transaction"))
 	// ErrTooLong is the cause for a transaction that has passed its limit.
 	ErrTooLong = errors.New("raftsql: the transaction was rolled back, because it kept other writers waiting")
 )

@@ -28,7 +28,7 @@ func (s *store) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 	return d, nil
 }
 
-var errSilent = errors.New("the service does not answer: " + checkEndpoint)
+var errSilent = errors.New("the S3 service is not responding: " + checkEndpoint)
 
 // download reads an object. If the connection breaks or stalls, it asks for the rest.
 type download struct {
@@ -69,7 +69,7 @@ func (d *download) request() error {
 	case aws.ToString(object.ETag) != d.etag:
 		return errors.New("the object was replaced during its download: try again")
 	case !strings.HasPrefix(aws.ToString(object.ContentRange), fmt.Sprintf("bytes %d-", d.offset)):
-		return errors.New("the download broke off, and the service cannot continue it: try again")
+		return errors.New("the download was interrupted, and the S3 service cannot continue it from that offset: try again")
 	}
 	return nil
 }
@@ -87,7 +87,8 @@ func (d *download) Read(b []byte) (int, error) {
 		case complete:
 			d.err = io.EOF
 		case attempt == attempts:
-			d.err = d.explain(d.ctx, fmt.Errorf("the download breaks off at byte %d (%v): check the network, and try again", d.offset, err))
+			d.err = d.explain(d.ctx, fmt.Errorf("the download keeps failing at byte %d (%v): "+
+				"check the network, and try again", d.offset, err))
 		default:
 			d.err = d.explain(d.ctx, d.request())
 		}

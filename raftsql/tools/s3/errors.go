@@ -59,7 +59,7 @@ func remedy(err error) string {
 		return "there are no credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE"
 	}
 	if _, is := errors.AsType[*tls.CertificateVerificationError](err); is {
-		return "check AWS_ENDPOINT_URL, or name the file of its authority in AWS_CA_BUNDLE"
+		return "check AWS_ENDPOINT_URL, or set AWS_CA_BUNDLE to the file with the endpoint's CA certificate"
 	}
 	switch codeOf(err) {
 	case "NoSuchBucket":
@@ -67,17 +67,17 @@ func remedy(err error) string {
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "Unauthorized":
 		return "check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_ENDPOINT_URL"
 	case "ExpiredToken", "InvalidToken":
-		return "renew the credentials, with AWS_SESSION_TOKEN"
+		return "renew the credentials, including AWS_SESSION_TOKEN"
 	case "AccessDenied", "Forbidden":
-		return "let these credentials list the bucket, and get, put and delete its objects"
+		return "grant these credentials permission to list the bucket, and to get, put and delete its objects"
 	case "PermanentRedirect", "AuthorizationHeaderMalformed", "IllegalLocationConstraintException", "InvalidRegionName":
 		return "set AWS_REGION to the region of the bucket"
 	case "RequestTimeTooSkewed", "ExpiredRequest":
-		return "set the clock of this machine"
+		return "correct this server's clock"
 	case "InvalidObjectState":
-		return "bring the objects back from cold storage"
+		return "restore the objects from cold storage"
 	case "QuotaExceeded", "XMinioStorageFull":
-		return "give the bucket more room"
+		return "increase the bucket's quota or disk space"
 	case "SlowDown", "TooManyRequests", "ServiceUnavailable", "InternalError":
 		return "try again later"
 	}

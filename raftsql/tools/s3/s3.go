@@ -1,14 +1,14 @@
-// Package s3 keeps an archive of raftsql in Amazon S3, or in a service that imitates it.
+// Package s3 stores a raftsql archive in Amazon S3 or an S3-compatible service.
 //
 //	store, err := s3.Open(ctx, "s3://bucket/prefix")
 //	...
 //	err = archive.Run(ctx, db, store, archive.Options{})
 //
-// It needs the rights s3:ListBucket, s3:GetObject, s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload.
+// It needs the permissions s3:ListBucket, s3:GetObject, s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload.
 //
-// Give the bucket a lifecycle rule that removes incomplete uploads, which a killed member leaves. If the bucket keeps
-// versions, as Backblaze B2 does, the rule should also remove old versions and expired delete markers, which slow
-// down listings. It must not expire current objects. MinIO removes incomplete uploads without a rule.
+// Give the bucket a lifecycle rule that removes incomplete multipart uploads, which a killed member leaves behind. If the
+// bucket is versioned, as in Backblaze B2, the rule should also remove old versions and expired delete markers, which
+// slow down listings. The rule must not expire current objects. MinIO removes incomplete uploads without a rule.
 package s3
 
 import (
@@ -35,14 +35,15 @@ import (
 // The range of the parameter part-mib.
 const minPartMiB, maxPartMiB = 5, 1024
 
-// Open returns the store at a URL like s3://bucket/prefix. The bucket must exist. Open does not ask the service, so a
-// program can start while that is down. Its errors match replica.ErrConfig.
+// Open returns the archive store at a URL like s3://bucket/prefix. The bucket must exist. Open does not contact the
+// service, so the application can start during an S3 outage. Errors from Open match replica.ErrConfig.
 //
-// Settings come from where the tools of AWS take them: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION,
-// AWS_ENDPOINT_URL, AWS_PROFILE, or the role of the machine. The URL may have two parameters:
-//   - part-mib=16 is the size of the parts of an upload, from 5 to 1024. One part is in memory at a time. An object
-//     has at most 10,000 parts, so the default suffices for 156 GiB after compression.
-//   - path-style=false puts the bucket into the name of the host. The default is true if an endpoint is set.
+// Credentials and settings come from the standard AWS sources: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION,
+// AWS_ENDPOINT_URL, AWS_PROFILE, or the server's IAM role. The URL accepts two query parameters:
+//   - part-mib is the part size of multipart uploads in MiB, from 5 to 1024. One part is in memory at a time. An object
+//     has at most 10,000 parts, so the default of 16 allows 156 GiB after compression.
+//   - path-style=false puts the bucket name in the host name instead of the path. The default is true if an endpoint is
+//     set.
 func Open(ctx context.Context, location string) (archive.Store, error) {
 	s := &store{partSize: 16 << 20, mostParts: 10_000, stall: 20 * time.Second}
 	err := s.parse(location)
@@ -78,9 +79,10 @@ func (s *store) parse(location string) error {
 	case !strings.EqualFold(scheme, "s3") || !bucketName.MatchString(s.bucket):
 		return errors.New("write the URL as s3://bucket/prefix. The server belongs in AWS_ENDPOINT_URL, and keys in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 	case strings.HasSuffix(s.bucket, "--x-s3"):
-		return errors.New("a directory bucket does not list in order: use a general purpose bucket")
+		return errors.New("S3 directory buckets are not supported, because they do not list objects in sorted order: " +
+			"use a general purpose bucket")
 	case path == "." || path != "" && !fs.ValidPath(path):
-		return errors.New(`services differ on "//", "." and "..": choose a prefix without them`)
+		return errors.New(`the prefix must not contain "//", or "." or ".." as a path element: S3 services handle them differently`)
 	case path != "":
 		s.prefix = path + "/"
 	}
@@ -88,7 +90,8 @@ func (s *store) parse(location string) error {
 }
 
 func (s *store) parseParameters(query string) error {
-	errParameter := errors.New("the URL takes only part-mib (5 to 1024) and path-style (true or false). For the rest, set AWS_REGION or AWS_ENDPOINT_URL")
+	errParameter := errors.New("the URL accepts only the parameters part-mib (5 to 1024) and path-style (true or false). " +
+		"For other settings, use AWS_REGION or AWS_ENDPOINT_URL")
 	values, err := url.ParseQuery(query)
 	if err != nil {
 		return errParameter
@@ -150,11 +153,12 @@ func (s *store) list(ctx context.Context, after string, yield func(string, error
 		}
 		switch next := aws.ToString(page.NextContinuationToken); {
 		case page.IsTruncated == nil && page.Name == nil:
-			return errors.New("the answer is not a listing: " + checkEndpoint)
+			return errors.New("the S3 response is not a listing of objects: " + checkEndpoint)
 		case !aws.ToBool(page.IsTruncated):
 			return disorder
 		case next == "" || tokens[next]:
-			return errors.New("the service does not continue its listing: use one that has ListObjectsV2")
+			return errors.New("the S3 service truncated its listing without a new continuation token: " +
+				"use a service that has ListObjectsV2")
 		}
 		tokens[*page.NextContinuationToken] = true
 		request.StartAfter, request.ContinuationToken = nil, page.NextContinuationToken

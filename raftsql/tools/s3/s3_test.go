@@ -233,7 +233,7 @@ func TestDownloadBreaks(t *testing.T) {
 				<-r.Context().Done()
 			}
 		}},
-		{"without progress", "breaks off at byte 0", func(m *mock, _ int64, w http.ResponseWriter, r *http.Request) { m.servePart(w, r, 0) }},
+		{"without progress", "keeps failing at byte 0", func(m *mock, _ int64, w http.ResponseWriter, r *http.Request) { m.servePart(w, r, 0) }},
 		{"without ranges", "cannot continue", func(m *mock, _ int64, w http.ResponseWriter, r *http.Request) {
 			r.Header.Del("Range")
 			m.servePart(w, r, 7)
@@ -263,12 +263,12 @@ func TestDownloadBreaks(t *testing.T) {
 
 func TestOddListings(t *testing.T) {
 	for want, pages := range map[string][]string{
-		"[b c] <nil>":       {page(true, "1", "p/", "p/a", "p/b"), page(true, "2"), page(false, "", "p/b", "p/b/", "p/c")},
-		"lists in order":    {page(true, "1", "p/c"), page(false, "", "p/b")},
-		"does not continue": {page(true, "", "p/b")},
-		"has ListObjectsV2": {page(true, "1"), page(true, "1")},
-		"its listing":       {page(true, "1"), page(true, "2"), page(true, "1")},
-		"not a listing":     {"<html>Sign in</html>"},
+		"[b c] <nil>":           {page(true, "1", "p/", "p/a", "p/b"), page(true, "2"), page(false, "", "p/b", "p/b/", "p/c")},
+		"lists in order":        {page(true, "1", "p/c"), page(false, "", "p/b")},
+		"truncated its listing": {page(true, "", "p/b")},
+		"has ListObjectsV2":     {page(true, "1"), page(true, "1")},
+		"its listing":           {page(true, "1"), page(true, "2"), page(true, "1")},
+		"not a listing":         {"<html>Sign in</html>"},
 	} {
 		s, _ := newMock(t, func(_ *mock, n int64, w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, pages[n-1]) })
 		assert.Contains(t, fmt.Sprint(list(t, s, "a")), want)

@@ -39,7 +39,7 @@ func (s *store) Put(ctx context.Context, name string, content io.Reader) error {
 	return s.explain(ctx, err)
 }
 
-var errNoETag = errors.New("the service has not confirmed the upload with an ETag: try again, and " + checkEndpoint)
+var errNoETag = errors.New("the S3 service did not confirm the upload with an ETag: try again, and " + checkEndpoint)
 
 // confirm asks for an object whose upload has brought no ETag. Status 200 alone proves nothing: S3 sends it before it
 // joins the parts, and a proxy may answer anything so.
@@ -82,7 +82,8 @@ func (u *upload) send(ctx context.Context, p *part, rest io.Reader) error {
 	for len(p.data) > 0 {
 		if len(u.sent.Parts) == u.mostParts {
 			advisedMiB := min(maxPartMiB, 4*(u.partSize>>20))
-			return fmt.Errorf("the object needs more than %d parts: end the URL with ?part-mib=%d", u.mostParts, advisedMiB)
+			return fmt.Errorf("the multipart upload needs more than %d parts: "+
+				"raise the part size by adding ?part-mib=%d to the store's URL", u.mostParts, advisedMiB)
 		}
 		number := new(int32(len(u.sent.Parts) + 1))
 		stored, err := u.client.UploadPart(ctx, &sdk.UploadPartInput{

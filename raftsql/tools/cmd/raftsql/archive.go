@@ -19,18 +19,21 @@ import (
 
 const (
 	aboutStore = `STORE is a directory, or s3://bucket/prefix. For S3, set AWS_ACCESS_KEY_ID,
-AWS_SECRET_ACCESS_KEY and AWS_REGION, or AWS_PROFILE. For other services than
+AWS_SECRET_ACCESS_KEY and AWS_REGION, or AWS_PROFILE. For services other than
 Amazon's, also set AWS_ENDPOINT_URL`
-	aboutList = `With --at, it shows the nearest changes, the largest ones, and those of a rare kind.
-To undo one, extract the time in its column JUST BEFORE.
+	aboutList = `A "span" row is a time range that can be extracted; a "hole" row is a gap between spans.
+With --at, the command also lists database changes around that time: the nearest, the
+largest and the most unusual. To undo a change, pass the time in its JUST BEFORE column
+to "raftsql archive extract --at".
 
 `
-	aboutCheck = `The exit status is 1 if an object is damaged, or the newest state is lost or ambiguous.
-It is 4 if the archive has earlier holes, as after the loss of an object.
+	aboutCheck = `The exit status is 1 if an archive object is corrupt, or if the newest database state is
+lost or ambiguous. It is 4 if the earlier history has gaps, such as from a lost object.
 
 `
-	aboutExtract = `FILE gets the last state up to --at, or the newest one. "raftctl restore" takes it.
-If several clusters fit that moment, the error lists their names for --chain.
+	aboutExtract = `Writes the database as of --at (default: the newest state) to FILE, which you can pass
+to "raftctl restore". If the histories of several clusters cover that time, the error
+lists their names: choose one with --chain.
 
 `
 )
@@ -43,15 +46,15 @@ type archiveOptions struct {
 }
 
 func (o *archiveOptions) define(set *flag.FlagSet) {
-	set.Func("at", "the moment, as a `TIME`", func(text string) (err error) {
+	set.Func("at", "the point in `TIME` to extract, or to list changes around", func(text string) (err error) {
 		o.at, err = parseMoment(text, time.Now())
 		return err
 	})
-	set.Func("within", "look this `long` before and after --at (5m)", func(text string) (err error) {
+	set.Func("within", "list changes this `long` before and after --at (default 5m)", func(text string) (err error) {
 		o.within, err = parseSpan(text)
 		return err
 	})
-	set.StringVar(&o.chain, "chain", "", "use only the chain or branch with this `name`")
+	set.StringVar(&o.chain, "chain", "", "use only the cluster history (chain or branch) with this `name`")
 	set.StringVar(&o.onlyTable, "table", "", "show only changes of the table with this `name`")
 }
 
@@ -90,7 +93,8 @@ func (s *session) openArchive(ctx context.Context, place string, open opener) (*
 	}
 	a.Chosen = strings.TrimSuffix(s.chain, "/")
 	if now := time.Now(); s.at.After(now) && s.at.After(latest(a)) { // the clock of a member may be ahead
-		return nil, cli.Usagef("that is %v in the future: check the day and the zone, or leave out --at", s.at.Sub(now).Round(time.Second))
+		return nil, cli.Usagef("the --at time is %v in the future: check the date and the time zone, "+
+			"or leave out --at", s.at.Sub(now).Round(time.Second))
 	}
 	return a, nil
 }
@@ -146,7 +150,7 @@ func (s *session) extract(ctx context.Context, args []string) error {
 	}
 	s.Printf("Wrote %s. Its last change is from %s (%s).\n", args[1], stamp(got), age(got))
 	if s.at.IsZero() || s.at.After(latest(a)) {
-		s.Notef("The archive ends there. If there were later changes, they have not reached it.\n")
+		s.Notef("The archive ends there: any later changes to the database have not been archived.\n")
 	}
 	s.noteFlaws(a)
 	return nil
@@ -162,7 +166,7 @@ func age(t time.Time) string {
 
 func (s *session) noteFlaws(a *history.Archive) {
 	if len(a.Bad) > 0 {
-		s.Notef("Warning: missing, damaged or unreadable objects were passed over. Run \"raftsql archive check\".\n")
+		s.Notef("Warning: missing, corrupt or unreadable archive objects were skipped. Run \"raftsql archive check\".\n")
 	}
 }
 
@@ -199,11 +203,14 @@ func (s *session) check(ctx context.Context, args []string) error {
 	case err != nil:
 		return err
 	case newest.Route(newest[len(newest)-1].To, a.Bad) == nil:
-		return errors.New("the newest state cannot be brought back: take a backup now, and look at the store and at \"raftctl status\"")
+		return errors.New("the newest state cannot be extracted from the archive: take a backup now, " +
+			"then check the archive store and \"raftctl status\"")
 	case len(flaws) > 0:
-		return errors.New("the archive is damaged: check the store. The spans above can still be brought back")
+		return errors.New("the archive has corrupt or unreadable objects: check the store. " +
+			"The time spans listed above can still be extracted")
 	case slices.ContainsFunc(all, func(p period) bool { return p.hole }):
-		return &cli.Exit{Status: cli.ExitWarning, Text: "the archive has holes: objects are missing, or were never uploaded. The spans above can be brought back"}
+		return &cli.Exit{Status: cli.ExitWarning, Text: "the archive has gaps: objects are missing, or were never uploaded. " +
+			"The time spans listed above can be extracted"}
 	}
 	s.Printf("The archive is intact.\n")
 	return nil

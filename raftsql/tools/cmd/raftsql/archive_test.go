@@ -63,8 +63,8 @@ func TestArchiveTimesCanBePastedBack(t *testing.T) {
 func TestArchiveMistakes(t *testing.T) {
 	withArchive(t, func(t *testing.T, u user) {
 		u.expect(2, "archive extract store x.db --at 2100-01-01", "in the future")
-		u.expect(2, "archive extract store x.db --at=", "write it like") // a variable that was not set
-		u.expect(1, "archive extract store x.db --at 1990-01-01", "nearest good moment")
+		u.expect(2, "archive extract store x.db --at=", "write the time like") // a variable that was not set
+		u.expect(1, "archive extract store x.db --at 1990-01-01", "nearest recoverable time")
 		u.expect(1, "archive extract typo x.db", "name the directory")
 		u.expect(1, "archive extract store store", "already exists")
 		u.expect(1, "archive list .", "there is no archive")
@@ -115,10 +115,10 @@ func TestArchiveCheck(t *testing.T) {
 		harm func(string) error
 		want string
 	}{
-		{"piece", cut, `(?s)piece is damaged.*span.*hole`},
+		{"piece", cut, `(?s)piece is corrupt.*span.*hole`},
 		{"piece", os.Remove, `(?s)span.*hole.*newest state`},
 		{"base", os.Remove, `DIRECTORY\nhole`},
-		{"start", cut, "can still be brought back"},
+		{"start", cut, "can still be extracted"},
 	} {
 		withArchive(t, func(t *testing.T, u user) {
 			u.expect(0, "archive check store", "intact")

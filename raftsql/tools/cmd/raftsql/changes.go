@@ -156,22 +156,24 @@ func (s *session) listChanges(ctx context.Context, a *history.Archive) error {
 	}
 	s.noteFlaws(a)
 	if s.onlyTable != "" && !(change{rows: tables}).touches(s.onlyTable) {
-		s.Notef("Warning: no change names the table %q. They name %q.\n", s.onlyTable, slices.Sorted(maps.Keys(tables)))
+		s.Notef("Warning: no change in this time range names the table %q. "+
+			"The changed tables are %q.\n", s.onlyTable, slices.Sorted(maps.Keys(tables)))
 	}
 	chosen := d.finish()
 	s.Printf("\nChanges within %v of that time: %d\n", within, d.count)
 	if d.count == 0 {
-		s.Notef("To look further, pass a longer --within.\n")
+		s.Notef("To search a wider time range, pass a longer --within.\n")
 		return nil
 	}
 	s.Table("TIME\tJUST BEFORE\tCHANGED ROWS", changeRows(chosen, d.count))
 	if len(chosen) < d.count {
-		s.Notef("These are the nearest, largest and rarest. For others, move --at, or add --table.\n")
+		s.Notef("Only the nearest, largest and most unusual changes are shown. To see others, change --at, or add --table.\n")
 	}
 	if d.clockWentBack {
-		s.Notef("Warning: a clock was wrong, so these times are out of order. Check what you extract.\n")
+		s.Notef("Warning: a member's clock was wrong, so these times are out of order. " +
+			"Check the contents of any file that you extract.\n")
 	}
-	s.Notef("To undo a change, pass its time JUST BEFORE to \"raftsql archive extract --at\".\n")
+	s.Notef("To undo a change, pass the time in its JUST BEFORE column to \"raftsql archive extract --at\".\n")
 	return nil
 }
 

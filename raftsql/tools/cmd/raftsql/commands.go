@@ -10,14 +10,14 @@ import (
 var commands = []*cli.Command[*session]{
 	{Name: "shell", Args: "[SQL]", Flags: shellFlags, Run: (*session).shell, Summary: "run SQL on a running cluster", Details: aboutShell},
 	{Name: "export", Args: "DIR FILE [DIR]...", Flags: "salvage", Run: (*session).export,
-		Summary: "make a SQLite file from a stopped member", Details: aboutExport},
+		Summary: "export a stopped member's database to a SQLite file", Details: aboutExport},
 	{Name: "archive", Args: "COMMAND...", Run: (*session).unknownOfArchive, Details: aboutStore},
 	{Name: "archive list", Args: "STORE", Flags: "at within table chain", Run: (*session).list,
-		Summary: "show spans and holes, and changes around a time", Details: aboutList + aboutTime + aboutStore},
+		Summary: "list archived time ranges, gaps and changes", Details: aboutList + aboutTime + aboutStore},
 	{Name: "archive check", Args: "STORE", Flags: "chain", Run: (*session).check,
-		Summary: "read the whole archive, and report damage", Details: aboutCheck + aboutStore},
+		Summary: "read the whole archive, and report corruption", Details: aboutCheck + aboutStore},
 	{Name: "archive extract", Args: "STORE FILE", Flags: "at chain", Run: (*session).extract,
-		Summary: "write the state of a moment to a SQLite file", Details: aboutExtract + aboutTime + aboutStore},
+		Summary: "write the database as of a given time to a file", Details: aboutExtract + aboutTime + aboutStore},
 	{Name: "version", Run: (*session).version, Summary: "print the version of raftsql"},
 }
 
@@ -34,17 +34,17 @@ func (o *options) flags(getenv func(string) string) *flag.FlagSet {
 	set := flag.NewFlagSet("raftsql", flag.ContinueOnError)
 	o.Define(set, getenv)
 	set.BoolVar(&o.write, "write", false, "let the SQL change the database")
-	set.StringVar(&o.file, "file", "", "a `FILE` with SQL")
+	set.StringVar(&o.file, "file", "", "read the SQL from this `FILE`")
 	set.BoolVar(&o.csv, "csv", false, "print CSV")
 	o.archiveOptions.define(set)
-	set.BoolVar(&o.salvage, "salvage", false, "go past damage, and say what the file may lack")
+	set.BoolVar(&o.salvage, "salvage", false, "export despite corrupt data, and report what may be missing")
 	set.BoolVar(&o.json, "json", false, "print JSON")
 	return set
 }
 
 const aboutAll = `
-Flags may stand anywhere. "raftsql help COMMAND" lists them.
+Flags may come before or after arguments. "raftsql help COMMAND" lists them.
 
-Exit status: 0 success, 1 failure, 2 wrong command line, 3 the call may have had
-an effect, 4 the file or archive may be incomplete.
+Exit status: 0 success, 1 failure, 2 usage error, 3 unknown outcome (the call may have
+taken effect), 4 the file or archive may be incomplete.
 `

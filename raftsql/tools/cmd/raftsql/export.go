@@ -14,18 +14,19 @@ import (
 	"github.com/raft/raft/raftsql/internal/pages"
 )
 
-const aboutExport = `DIR is the member's directory, which stays unchanged. "raftctl restore" takes FILE.
-With --salvage, the directories of further stopped members give damaged blocks.
-If the file may then be incomplete or wrong, the exit status is 4`
+const aboutExport = `DIR is the member's data directory, which is not modified. FILE can be passed to
+"raftctl restore". With --salvage, corrupt blocks are replaced with intact copies from
+the additional DIRs, which are the data directories of other stopped members.
+If the salvaged file may be incomplete or wrong, the exit status is 4`
 
-const tryArchive = `If you have an archive, "raftsql archive extract" may bring back more.`
+const tryArchive = `If you have an archive, "raftsql archive extract" may recover more data.`
 
 var errNoFile = errors.New("interrupted: no file was written")
 
 func (s *session) export(ctx context.Context, args []string) error {
 	dir, file, others := args[0], args[1], args[2:]
 	if len(others) > 0 && !s.salvage {
-		return cli.Usagef("unexpected argument %q; further directories need --salvage", others[0])
+		return cli.Usagef("unexpected argument %q; additional directories need --salvage", others[0])
 	}
 	if isDirectory(file) {
 		return cli.Usagef("%s is a directory: the second argument names the new SQLite file", file)
@@ -62,19 +63,21 @@ func (s *session) printSalvage(file string, r *export.Report) error {
 		s.Printf("%v\n", why)
 	}
 	if r.Index > 0 {
-		s.Printf("The file reaches up to entry %d of the log.\n", r.Index)
+		s.Printf("The exported file includes changes up to entry %d of the Raft log.\n", r.Index)
 	}
 	if !r.Time.IsZero() {
-		s.Printf("Its last transaction is from %s.\n", r.Time.Format(time.RFC3339Nano))
+		s.Printf("The file's last transaction is from %s.\n", r.Time.Format(time.RFC3339Nano))
 	}
 	for _, sentence := range append(r.Notes, r.Doubts...) {
 		s.Printf("%s\n", sentence)
 	}
 	switch {
 	case len(r.Damaged) > 0:
-		return &cli.Exit{Status: cli.ExitWarning, Text: fmt.Sprintf("wrote %s, with damage in %d of its blocks of %d bytes. Rows there may be wrong or lost.\n"+
-			"If further members have left directories, export again, and add those.\n"+
-			`Otherwise check it with "PRAGMA integrity_check" in sqlite3, and if that fails, use ".recover".`+"\n%s", file, len(r.Damaged), pages.BlockSize, tryArchive)}
+		return &cli.Exit{Status: cli.ExitWarning, Text: fmt.Sprintf("wrote %s, with corruption in %d of its blocks (%d bytes "+
+			"each). Rows in those blocks may be wrong or lost.\n"+
+			"If you have data directories of other members, export again, and add them as arguments.\n"+
+			`Otherwise check the file with "PRAGMA integrity_check" in sqlite3, and if that fails, `+
+			`use ".recover".`+"\n%s", file, len(r.Damaged), pages.BlockSize, tryArchive)}
 	case !r.Whole():
 		return &cli.Exit{Status: cli.ExitWarning, Text: fmt.Sprintf("wrote %s, but it may not be the last committed state.\n%s", file, tryArchive)}
 	}

@@ -30,10 +30,10 @@ func (s *session) run(ctx context.Context, args []string) int {
 		Name:     "raftsql",
 		Commands: commands,
 		Flags:    s.flags(s.Env),
-		Intro:    "Raftsql looks into a database of package raftsql, and brings back its earlier states.",
+		Intro:    "Raftsql queries and exports a replicated SQLite database, and recovers earlier states.",
 		Outro:    aboutAll,
 		Notes:    map[string]string{"url": remote.AboutVariables},
-		Unknown:  "a query cannot prove that it has failed. Repeat it only if running it twice does no harm.",
+		Unknown:  "the write may commit later, even if a query does not show it yet. Retry it only if running it twice does no harm.",
 	}
 	return p.Run(ctx, s, args)
 }

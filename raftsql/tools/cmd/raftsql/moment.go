@@ -12,12 +12,12 @@ import (
 )
 
 const aboutTime = `TIME is like "2026-03-01 14:05", "yesterday 14:05:30", "5pm", "10m ago" or "now",
-in the zone of this computer. It may end in another zone: UTC, +01:00, Europe/Paris.
+in this computer's time zone, unless you append one: UTC, +01:00, Europe/Paris.
 RFC 3339, Unix seconds, and the times that "date" and this command print work too.
 
 `
 
-var errTime = errors.New(`write it like "2026-03-01 14:05", 2026-03-01T14:05:00Z, "yesterday 14:05" or "10m ago"`)
+var errTime = errors.New(`write the time like "2026-03-01 14:05", 2026-03-01T14:05:00Z, "yesterday 14:05" or "10m ago"`)
 
 // stamp writes a time as one word, from which parseMoment gets the same nanosecond.
 func stamp(t time.Time) string {
@@ -45,7 +45,7 @@ func parseMoment(text string, now time.Time) (t time.Time, err error) {
 	}
 	const lastYear = 2261 // that UnixNano wholly covers
 	if err == nil && (t.Unix() < 0 || t.UTC().Year() > lastYear) {
-		err = errors.New("an archive has no such year")
+		err = errors.New("an archive has no such year: the year must be from 1970 to 2261")
 	}
 	return t.In(now.Location()), err
 }
@@ -55,7 +55,7 @@ var unixTime = regexp.MustCompile(`^@?(\d{10})(?:\.(\d{1,9})|((?:\d{3}){0,3}))$`
 
 func parseUnix(text string) (time.Time, error) {
 	if hour, err := time.Parse("2006010215", text); err == nil && hour.Year() >= 2000 {
-		return hour, fmt.Errorf("that could be a date or Unix seconds: choose %q or @%s", hour.Format(time.DateTime), text)
+		return hour, fmt.Errorf("the number could be a date or Unix seconds: choose %q or @%s", hour.Format(time.DateTime), text)
 	}
 	m := unixTime.FindStringSubmatch(text)
 	seconds, _ := strconv.ParseInt(m[1], 10, 64) // the pattern has checked both
@@ -113,7 +113,7 @@ func parseSpan(text string) (time.Duration, error) {
 		span = end.Sub(start)
 	}
 	if err != nil || span <= 0 {
-		return 0, errors.New("it needs a positive number and a unit, as 90s, 5m or 2d")
+		return 0, errors.New("the duration must be a positive number with a unit, such as 90s, 5m or 2d")
 	}
 	return span, nil
 }
@@ -157,17 +157,20 @@ func parseCalendar(text string, now time.Time) (time.Time, error) {
 		return now, fmt.Errorf("there is no such day or hour: %w", errTime)
 	}
 	if weekday != "" && (m[1] == "" || !strings.EqualFold(weekday, wall.Format("Mon"))) {
-		return now, fmt.Errorf("the weekday needs a date that fits it: %w", errTime)
+		return now, fmt.Errorf("a weekday must be followed by a date that falls on that weekday: %w", errTime)
 	}
 	switch found := instants(wall, zone, abbreviation); {
 	case len(found) == 1:
 		return found[0], nil
 	case len(found) > 1:
-		return now, fmt.Errorf("the clocks were set back, and showed it twice: choose %s or %s", found[0].Format(time.RFC3339Nano), found[1].Format(time.RFC3339Nano))
+		return now, fmt.Errorf("that local time occurred twice, because the clocks were set back: "+
+			"choose %s or %s", found[0].Format(time.RFC3339Nano), found[1].Format(time.RFC3339Nano))
 	case abbreviation != "":
-		return now, fmt.Errorf("%q is not the zone of this computer at that time: write the zone like UTC, +01:00 or Europe/Paris", abbreviation)
+		return now, fmt.Errorf("%q is not the zone abbreviation that this computer uses at that time: "+
+			"write the time zone like UTC, +01:00 or Europe/Paris", abbreviation)
 	}
-	return now, errors.New("the clocks were set forward, and skipped it: choose another time, or add an offset like +01:00")
+	return now, errors.New("that local time does not exist, because the clocks were set forward and skipped it: " +
+		"choose another time, or add an offset like +01:00")
 }
 
 // findZone takes an unknown name for an abbreviation of the local zone. Elsewhere, one like CST has several meanings.

@@ -34,11 +34,12 @@ var (
 func checkOffset(text string, offset time.Duration) error {
 	switch {
 	case signAfterDay.MatchString(text):
-		return fmt.Errorf("the end could be a time of day or a zone: %w", errTime)
+		return fmt.Errorf("the part after the date could be a time of day or a UTC offset: %w", errTime)
 	case !isZoneOffset(offset):
-		return fmt.Errorf("no zone has that offset. Give one moment, and %w", errTime)
+		return fmt.Errorf("invalid UTC offset: no zone has it. Give a single point in time, and %w", errTime)
 	case mayBeRange(text):
-		return errors.New("the end could be a second time or a zone: give one moment, or write the zone like UTC-05:00")
+		return errors.New("the part after the hyphen could be a second time or a UTC offset: give a single point in time, " +
+			"or write the offset like UTC-05:00")
 	}
 	return nil
 }

@@ -79,7 +79,7 @@ func dateByNumbers(first, second, year string) (string, error) {
 	b, _ := strconv.Atoi(second)
 	month, day := min(a, b), max(a, b)
 	if day != month && day <= int(time.December) {
-		return "", fmt.Errorf("either number could be the month: %w", errTime)
+		return "", fmt.Errorf("the date is ambiguous, because either number could be the month: %w", errTime)
 	}
 	return fmt.Sprintf("%s-%d-%d", year, month, day), nil
 }

@@ -40,11 +40,11 @@ var moments = map[string]string{
 	"2026-02-30 14:05":                     "no such day",
 	"0001-01-01T00:00:00Z":                 "no such year",
 	"99999999999999999999w ago":            "no such year",
-	"03/01/2026":                           "write it like",
-	"-10m ago":                             "write it like",
-	"1 month ago":                          "write it like",
-	"ago":                                  "write it like",
-	"":                                     "write it like",
+	"03/01/2026":                           "write the time like",
+	"-10m ago":                             "write the time like",
+	"1 month ago":                          "write the time like",
+	"ago":                                  "write the time like",
+	"":                                     "write the time like",
 
 	"Sun Mar  1 14:05:00 CET 2026":         "2026-03-01T13:05:00Z",
 	"Sun Mar  1 02:05:00 PM CET 2026":      "2026-03-01T13:05:00Z",
@@ -92,9 +92,9 @@ var moments = map[string]string{
 	"Mon Mar 1 14:05:00 CET 2026":          "weekday",
 	"Monday 14:05":                         "weekday",
 	"Sun Mar 1 14:05:00 CST 2026":          "not the zone",
-	"1405":                                 "write it like",
-	"yesterday 5":                          "write it like",
-	"14:05 - 14:10":                        "write it like",
+	"1405":                                 "write the time like",
+	"yesterday 5":                          "write the time like",
+	"14:05 - 14:10":                        "write the time like",
 }
 
 func nowInBerlin(t testing.TB) time.Time {

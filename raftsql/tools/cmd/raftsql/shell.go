@@ -23,17 +23,19 @@ import (
 	"github.com/raft/raft/replica/admin"
 )
 
-const aboutShell = `The SQL is the argument, a --file or the standard input. On a terminal, it is typed.
-It stops at the first error. Outside BEGIN and COMMIT, each statement commits alone.
-.tables and .schema take a pattern as for LIKE. The program must set admin.Options.Shell.
-Reading needs the token, too. --timeout is 30s by default, and at most 10m.`
+const aboutShell = `SQL is read from the argument, --file or standard input; on a terminal, interactively.
+A script stops at its first error. Outside BEGIN and COMMIT, each statement commits on
+its own. .tables and .schema accept a LIKE pattern.
+The application must set admin.Options.Shell to enable the shell.
+Even reads need the admin token. --timeout is 30s by default, and at most 10m.`
 
 var shellFlags = "write file csv json" + strings.Replace(remote.FlagNames, " group", "", 1)
 
 // largestScript is the limit of the route. A member may break off a larger upload before its refusal arrives.
 const largestScript = 16 << 20
 
-var errLargeScript = fmt.Errorf(`a script may have at most %d MiB: divide it, or load it with sqlite3 and use "raftctl restore"`, largestScript>>20)
+var errLargeScript = fmt.Errorf(`a SQL script may be at most %d MiB: split it, `+
+	`or load it with sqlite3 and use "raftctl restore"`, largestScript>>20)
 
 func (s *session) shell(ctx context.Context, args []string) error {
 	switch {

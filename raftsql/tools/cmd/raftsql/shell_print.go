@@ -40,7 +40,8 @@ func (s *session) printResults(all []shell.Result) error {
 	}
 	err := w.Flush()
 	if altered > 0 {
-		s.Notef("Texts that were altered to protect a spreadsheet or a terminal: %d. --json is exact.\n", altered)
+		s.Notef("CSV values that were altered so that a spreadsheet or terminal does not interpret them: %d. "+
+			"Use --json for exact values.\n", altered)
 	}
 	return err
 }

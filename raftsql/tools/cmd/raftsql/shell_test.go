@@ -130,16 +130,16 @@ func TestShellReachesNoFile(t *testing.T) {
 		return errors.Join(c.Exec("ATTACH ':memory:' AS other"), c.CreateFunction("pure", 0, sqlite3.DETERMINISTIC, seven), c.CreateFunction("impure", 0, 0, seven))
 	})
 	for script, says := range map[string]string{
-		"ATTACH 'f' AS f":                   "reaches no file",
-		"VACUUM; ATTACH 'f' || '' AS f":     "reaches no file",
-		"vacuum/**/main into'f'":            "reaches no file",
+		"ATTACH 'f' AS f":                   "cannot access files",
+		"VACUUM; ATTACH 'f' || '' AS f":     "cannot access files",
+		"vacuum/**/main into'f'":            "cannot access files",
 		"PRAGMA temp_store_directory = '.'": "cannot set",
 		"SELECT load_extension('f')":        "no such function",
-		"SELECT writefile('f', 'x')":        "might reach a file",
-		"SELECT impure()":                   "might reach a file",
-		"SELECT * FROM fsdir('.')":          "might reach a file",
+		"SELECT writefile('f', 'x')":        "might access files",
+		"SELECT impure()":                   "might access files",
+		"SELECT * FROM fsdir('.')":          "might access files",
 		"SELECT * FROM other.sqlite_schema": "no such table",
-		"CREATE TEMP TABLE x (a DEFAULT (writefile('f', 'x'))); INSERT INTO x DEFAULT VALUES": "might reach a file",
+		"CREATE TEMP TABLE x (a DEFAULT (writefile('f', 'x'))); INSERT INTO x DEFAULT VALUES": "might access files",
 	} {
 		u.sql(1, "--write", script, says)
 	}
@@ -177,7 +177,7 @@ func TestShellFailures(t *testing.T) {
 		u.sql(1, "--write "+tt.flags, tt.script, tt.says)
 		u.holds("1")
 	}
-	u.sql(1, "--write", "UPDATE t SET a = 2; SELEC; DELETE FROM t", "committed before stays")
+	u.sql(1, "--write", "UPDATE t SET a = 2; SELEC; DELETE FROM t", "before the error remain committed")
 	u.holds("2")
 }
 
@@ -231,7 +231,7 @@ func TestShellSendsOnce(t *testing.T) {
 		panic(http.ErrAbortHandler)
 	}
 	urls := "--url " + u.serve() + "," + u.serve()
-	u.sql(cli.ExitUnknown, urls+" --write", "DELETE FROM t", "may still have one: a query cannot prove")
+	u.sql(cli.ExitUnknown, urls+" --write", "DELETE FROM t", "may still have one: the write may commit later")
 	require.EqualValues(t, 1, calls.Load())
 	u.sql(cli.ExitFailed, urls, "SELECT 1", "")
 }
@@ -258,7 +258,7 @@ func TestShellCollectsTypedTransactions(t *testing.T) {
 func TestShellEditor(t *testing.T) {
 	e := newEditor(nil, io.Discard)
 	e.keys.Reset(strings.NewReader("é\tb\r" + "gone\x03" + "\x1b[A;\r" + strings.Repeat("x", longestLine+1) + "\r\x04"))
-	for _, want := range []string{"^é\tb<nil>", "^the input is dropped", "^é\tb;<nil>", "^a line has more", "^EOF"} {
+	for _, want := range []string{"^é\tb<nil>", "^the typed SQL was discarded", "^é\tb;<nil>", "^a line has more", "^EOF"} {
 		require.Regexp(t, want, fmt.Sprint(e.edit()))
 	}
 }

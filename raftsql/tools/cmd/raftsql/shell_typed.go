@@ -16,7 +16,7 @@ import (
 )
 
 const aboutTyping = `End SQL with a semicolon. Commands: .tables [PATTERN], .schema [PATTERN], .quit
-A transaction is sent only at its COMMIT or ROLLBACK. Ctrl-C drops it.
+A transaction is sent only at its COMMIT or ROLLBACK. Ctrl-C discards it.
 Temporary tables last only until the end of their transaction.
 `
 
@@ -24,7 +24,8 @@ Temporary tables last only until the end of their transaction.
 func (s *session) converse(ctx context.Context) error {
 	in, isFile := s.In.(*os.File)
 	if !isFile || !cmdline.IsTerminal(s.Err) {
-		return cli.Usagef("typing needs the standard error on a terminal: leave it there, or give SQL or --file")
+		return cli.Usagef("the interactive shell needs standard error to be a terminal: do not redirect it, " +
+			"or pass the SQL as an argument or with --file")
 	}
 	_, err := s.runScript(ctx, "") // a refusal should come before the typing
 	if err != nil {
@@ -39,7 +40,7 @@ func (s *session) converse(ctx context.Context) error {
 // lineReader returns io.EOF at the end, and errDropped if the person takes back what was typed.
 type lineReader func(ctx context.Context, prompt string) (string, error)
 
-var errDropped = errors.New("the input is dropped, and was not sent")
+var errDropped = errors.New("the typed SQL was discarded, and was not sent")
 
 // runTyped goes on after errors, except for an unknown outcome: lines that were pasted ahead must not build on that.
 func (s *session) runTyped(ctx context.Context, read lineReader) error {
@@ -50,7 +51,7 @@ func (s *session) runTyped(ctx context.Context, read lineReader) error {
 			s.Notef("%v\n", err)
 			continue
 		case err == io.EOF && script != "":
-			return errors.New("the last statement or transaction has no end, and was not sent")
+			return errors.New("the last statement or transaction is incomplete, and was not sent")
 		case err == io.EOF:
 			return nil
 		case err != nil:

@@ -55,13 +55,13 @@ func (e *Entry) Encode() []byte {
 // Decode reads the result of Encode. Input shares its memory with b.
 func Decode(b []byte) (e Entry, _ error) {
 	if len(b) < fixedSize || Kind(b[0]) < Call || Kind(b[0]) > Note {
-		return e, fmt.Errorf("the entry %.20q is of another program, or of a later version of raftsql", b)
+		return e, fmt.Errorf("the log entry %.20q was written by another application, or by a newer version of raftsql", b)
 	}
 	e = Entry{Kind: Kind(b[0]), Time: int64(binary.LittleEndian.Uint64(b[1:])), Number: binary.LittleEndian.Uint64(b[9:]), Seed: [16]byte(b[17:])}
 	b = b[fixedSize:]
 	for _, text := range []*string{&e.Name, &e.Key} {
 		if len(b) == 0 || len(b) <= int(b[0]) {
-			return e, errors.New("an entry ends too early")
+			return e, errors.New("a log entry is truncated")
 		}
 		*text, b = string(b[1:][:b[0]]), b[1:][b[0]:]
 	}

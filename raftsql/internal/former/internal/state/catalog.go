@@ -32,7 +32,7 @@ func setUp(c *sqlconn.Conn) (added bool, _ error) {
 	}
 	format, err := c.Texts("SELECT format FROM raftsql_state")
 	if err == nil && !slices.Equal(format, []string{"1"}) {
-		err = fmt.Errorf("it has the format %v, of a newer version of raftsql: upgrade the program", format)
+		err = fmt.Errorf("the database has format %v, which is from a newer version of raftsql: upgrade the application", format)
 	}
 	return false, err
 }

@@ -45,7 +45,7 @@ func (m *Machine) perform(a *applied) (any, error) {
 // call runs a command. If this member cannot, it must stop: the others have applied it.
 func (m *Machine) call(a *applied) (any, error) {
 	c, known := m.program.Commands[a.Name]
-	body, err := command.Body(nil), errors.New("it is not defined")
+	body, err := command.Body(nil), errors.New("the command is not defined")
 	if known {
 		body, err = c.Bind(a.Input)
 	}

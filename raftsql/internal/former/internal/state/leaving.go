@@ -98,8 +98,10 @@ func (m *Machine) requireNoMigration(a *applied, cause error) {
 		return
 	}
 	if !m.failsAfterMigrations(a, len(done), cause) {
-		m.failure = cmp.Or(m.failure, fmt.Errorf("the log holds a call of %q from before migration %d, and this program cannot run it there: %w. "+
-			"Other members may have applied it, so this one stops. Start it with the commands and migrations of your former release, "+
+		m.failure = cmp.Or(m.failure, fmt.Errorf("the log holds a call of %q from before migration %d, "+
+			"and this application version cannot run it on that older schema: %w. "+
+			"Other members may have applied it, so this member stops. "+
+			"Start it with the commands and migrations of your previous release, "+
 			"and change those when all members have this version of raftsql", a.Name, len(done)+1, cause))
 	}
 	if m.refusals == nil || len(m.refusals) > 10000 {

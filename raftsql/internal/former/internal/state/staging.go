@@ -45,15 +45,16 @@ func (m *Machine) Stage(ctx context.Context, write func(io.Writer) error, f func
 func check(c *sqlconn.Conn) error {
 	_ = c.Exec("PRAGMA synchronous = OFF; PRAGMA journal_mode = DELETE") // c keeps its first error
 	if virtual, _ := c.Texts("SELECT name FROM sqlite_schema WHERE type = 'table' AND rootpage = 0"); len(virtual) > 0 {
-		return fmt.Errorf("the database has the virtual tables %q, which are not supported: drop them in a copy", virtual)
+		return fmt.Errorf("the database has the virtual tables %q, which are not supported: drop them in a copy of the file, "+
+			"and restore that", virtual)
 	}
 	switch found, err := c.Texts("PRAGMA integrity_check(3)"); {
 	case errors.Is(err, sqlite3.CORRUPT) || errors.Is(err, sqlite3.NOTADB):
-		return fmt.Errorf("the database is damaged: %w", err)
+		return fmt.Errorf("the database is corrupt: %w", err)
 	case err != nil:
 		return fmt.Errorf("the database cannot be checked: %w", err)
 	case !slices.Equal(found, []string{"ok"}):
-		return fmt.Errorf("the database is damaged: %q", found)
+		return fmt.Errorf("the database is corrupt: %q", found)
 	}
 	all, err := tablesOf(c)
 	if err == nil && len(all) == 0 {
@@ -85,7 +86,8 @@ func (m *Machine) adopt(present *Catalog) error {
 	}
 	done, _ := migrationsOf(m.writer)
 	if known := len(m.program.Migrations); len(done) > known {
-		return fmt.Errorf("the database has a newer schema: it has run %d migrations, and this program has %d. Restore it with a later version", len(done), known)
+		return fmt.Errorf("the database has a newer schema: it has run %d migrations, but this application has only %d. "+
+			"Restore it with a newer version of the application", len(done), known)
 	}
 	if _, err = m.load(); cmp.Or(err, m.program.Check(done)) != nil {
 		return cmp.Or(err, m.program.Check(done))
@@ -96,7 +98,8 @@ func (m *Machine) adopt(present *Catalog) error {
 	m.now, m.paused = max(m.now, present.clock), false
 	for i := len(done); i < len(m.program.Migrations); i++ {
 		if r := m.Apply(m.program.Migration(i).Stamped()); r.Err != nil && len(lacks) > 0 {
-			return fmt.Errorf("the tables, columns and indexes of the database fit no version of the program; of the latest, it lacks %.500s: %w", strings.Join(lacks, ", "), r.Err)
+			return fmt.Errorf("the tables, columns and indexes of the database match no schema version of the application; "+
+				"compared with the latest, the database lacks %.500s: %w", strings.Join(lacks, ", "), r.Err)
 		} else if r.Err != nil {
 			return r.Err
 		}

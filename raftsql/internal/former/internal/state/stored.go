@@ -34,7 +34,7 @@ func CopyStored(dir, file string) (applied uint64, _ error) {
 	}
 	applied, err = settleCopy(file)
 	if errors.Is(err, sqlite3.CORRUPT) || errors.Is(err, sqlite3.NOTADB) {
-		return 0, fmt.Errorf("%s is damaged: %w: %w", d.path(newest), err, raft.ErrDataLoss)
+		return 0, fmt.Errorf("%s is corrupt: %w: %w", d.path(newest), err, raft.ErrDataLoss)
 	}
 	return applied, err
 }
