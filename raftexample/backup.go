@@ -18,13 +18,13 @@ import (
 	"github.com/raft/raft/raftexample/raftnode"
 )
 
-const backupUsage = `raftexample backup FILE writes what the cluster holds to FILE, and checks it.
+const backupUsage = `raftexample backup FILE writes a backup of the cluster to FILE, and verifies it.
 
-  --check       write nothing: check a FILE that was kept, and say what it holds
-  --data DIR    not of a cluster, but of what a member that does not run has
-                left in DIR, such as raftexample-data/1: its whole log, also
-                what it did not know to be committed
-  --timeout 1h  is the default here
+  --check       only verify an existing backup FILE, and print a summary
+  --data DIR    back up a stopped member's data directory, such as
+                raftexample-data/1, instead of a running cluster; includes all
+                its log entries, even those not known to be committed
+  --timeout 1h  the default timeout for this command
 ` + remoteUsage
 
 func backupCommand(set *flag.FlagSet) task {
@@ -72,7 +72,7 @@ func checkBackup(path string, s streams) (err error) {
 	if cluster != "" { // backups of earlier versions do not name the cluster
 		of = fmt.Sprintf(" of cluster %q", cluster)
 	}
-	s.printf("%s is whole: %d records%s, as of index %d, term %d\n", path,
+	s.printf("%s is intact: %d records%s, as of index %d, term %d\n", path,
 		backup.Records, of, backup.Metadata.GetIndex(), backup.Metadata.GetTerm())
 	return nil
 }
@@ -93,7 +93,7 @@ func backUpRemains(data, path string, s streams) error {
 	s.printf("%s: %d records of member %d of cluster %q, as of term %d, index %d\n", path,
 		backup.Records, left.ID, left.Cluster, backup.Metadata.GetTerm(), backup.Metadata.GetIndex())
 	if beyond := backup.Metadata.GetIndex() - left.Commit; beyond > 0 {
-		s.printf("its last %d entries may or may not have been acknowledged to clients\n", beyond)
+		s.printf("the last %d log entries in the backup may or may not have been acknowledged to clients\n", beyond)
 	}
 	return nil
 }
@@ -103,7 +103,7 @@ func backUpRemains(data, path string, s streams) error {
 // incomplete backup.
 func writeBackup(path string, fill func(io.Writer) error) (kvstore.Backup, error) {
 	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
-		return kvstore.Backup{}, errors.Join(err, usagef("%s is there already", path))
+		return kvstore.Backup{}, errors.Join(err, usagef("%s already exists", path))
 	}
 	partial := path + ".partial"
 	f, err := os.OpenFile(partial, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
@@ -140,10 +140,10 @@ it with the command that is printed; then add the others, which begin empty:
   raftexample members add 2 http://b:12379 --learner
   raftexample --id 2 --join --cluster-name NAME --cluster 1=...,2=http://b:12379
 
-  --cluster-name NAME    one that the old cluster did not have
-  --id N                 of the member                                  (1)
-  --url URL              where its peers reach it  (http://127.0.0.1:12379)
-  --data DIR             its data go to DIR/{id}        (./raftexample-data)
+  --cluster-name NAME    new name; must differ from the old cluster's
+  --id N                 id of the member                               (1)
+  --url URL              the member's peer URL     (http://127.0.0.1:12379)
+  --data DIR             restore into DIR/{id}          (./raftexample-data)
 `
 
 func restoreCommand(set *flag.FlagSet) task {
@@ -153,7 +153,8 @@ func restoreCommand(set *flag.FlagSet) task {
 	data := set.String("data", "raftexample-data", "")
 	return func(_ context.Context, args []string, s streams) (err error) {
 		if *cluster == "" {
-			return usagef("--cluster-name is needed: members of the old cluster must not take this one for theirs")
+			return usagef("--cluster-name is required: the restored cluster needs a new name, " +
+				"so that members of the old cluster cannot connect to it")
 		}
 		if err := raftnode.CheckPeerURL(*url); err != nil {
 			return usagef("%w", err)
@@ -178,7 +179,7 @@ func restoreCommand(set *flag.FlagSet) task {
 			}
 			return err
 		}
-		s.printf("%d records, as of index %d, are in %s. To start the member:\n\n", backup.Records, backup.Metadata.GetIndex(), dir)
+		s.printf("%d records, as of index %d, were restored to %s. To start the member:\n\n", backup.Records, backup.Metadata.GetIndex(), dir)
 		printStart(only, *cluster, *data, s)
 		return nil
 	}
@@ -191,7 +192,7 @@ func printStart(m raftnode.Member, cluster, data string, s streams) {
 	s.printf("  raftexample --id %d --cluster-name %s --cluster %s --data %s", m.ID, quoted(cluster), self, quoted(data))
 	if strings.HasPrefix(m.URL, "https:") {
 		s.printf(" \\\n    --peer-cert certs/member-%d.pem --peer-key certs/member-%[1]d.key --peer-ca certs/ca.pem", m.ID)
-		s.printf("\n\nIt needs certificates for the new name. If no authority of yours signs them:\n\n")
+		s.printf("\n\nThe member needs certificates for the new cluster name. If you have no CA of your own, run:\n\n")
 		s.printf("  raftexample certs --cluster-name %s --cluster %s", quoted(cluster), self)
 	}
 	s.printf("\n")

@@ -85,13 +85,13 @@ func TestBackupRestoredIntoNewCluster(t *testing.T) {
 	values := c.fill()
 	file := filepath.Join(t.TempDir(), "backup")
 	require.Contains(t, c.says("backup", file), "records, as of index")
-	whole := `is whole: \d+ records of cluster "raftexample", as of index \d+`
+	whole := `is intact: \d+ records of cluster "raftexample", as of index \d+`
 	require.Regexp(t, whole, asked(t, "backup", "--check", file))
 	c.eventually(204, 1, "PUT", "/kv/later", "x")
 
 	status, _, errs := c.say("backup", file)
 	require.Equal(t, 2, status)
-	require.Contains(t, errs, "is there already")
+	require.Contains(t, errs, "already exists")
 	require.Empty(t, must.Do(filepath.Glob(file+".*")))
 	c.refusesTheOldName(file)
 
@@ -175,7 +175,7 @@ func TestBackupMisuse(t *testing.T) {
 		says   string
 	}{
 		{"backup", 2, "one file"},
-		{"backup " + junk, 2, "is there already"},
+		{"backup " + junk, 2, "already exists"},
 		{"backup --data " + dir + " " + dir + "/out", 1, "member.json"},
 		{"backup --data " + dir + " --check " + junk, 2, "only one of them"},
 		{"backup --check " + junk, 1, junk},

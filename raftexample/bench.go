@@ -21,13 +21,13 @@ import (
 
 const benchUsage = `raftexample bench writes and reads bench/0, bench/1, ...; prints latencies.
 
-  --clients N     at a time                                              (16)
-  --share N       so many clients share connections, as goroutines do     (1)
-  --gather N      what they ask for travels together, up to so many     (128)
-  --duration D    how long                                              (10s)
-  --reads N       so many of 100 requests are reads                       (0)
-  --size N        bytes of a value                                      (100)
-  --keys N        how many keys                                        (1000)
+  --clients N     number of concurrent clients                           (16)
+  --share N       clients that share one Go client and its connections    (1)
+  --gather N      maximum operations that it batches in one request     (128)
+  --duration D    how long to run                                       (10s)
+  --reads N       percentage of requests that are reads                   (0)
+  --size N        value size in bytes                                   (100)
+  --keys N        number of distinct keys                              (1000)
 ` + remoteUsage
 
 // bench sends requests to a cluster and measures them.
@@ -51,7 +51,7 @@ func benchCommand(set *flag.FlagSet) task {
 		case b.clients < 1 || b.keys < 1 || b.duration <= 0 || r.timeout <= 0:
 			return usagef("--clients, --keys, --duration and --timeout must be positive")
 		case b.share < 1 || b.gather < 1 || b.gather > httpapi.MaxBatchOps:
-			return usagef("--share must be positive, and --gather 1 to %d", httpapi.MaxBatchOps)
+			return usagef("--share must be positive, and --gather must be 1 to %d", httpapi.MaxBatchOps)
 		case b.reads < 0 || b.reads > 100:
 			return usagef("--reads is a percentage, 0 to 100")
 		case b.size < 0 || b.size > httpapi.MaxValueBytes:

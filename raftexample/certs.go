@@ -12,18 +12,18 @@ import (
 	"github.com/raft/raft/raftexample/certs"
 )
 
-const certsUsage = `raftexample certs makes certificates for trials: an authority if DIR has none,
+const certsUsage = `raftexample certs creates certificates for testing: a CA if DIR has none,
 and new certificates for the members and clients that are named. Members and
-clients that run take up new files by themselves.
+clients that are running reload the new files automatically.
 
 Flags:
-  --dir DIR             where the files are                            (./certs)
-  --cluster LIST        members, as they are started: 1=https://host:12379,2=...
-  --cluster-name NAME   of the cluster that they are members of    (raftexample)
+  --dir DIR             directory for certificates and keys            (./certs)
+  --cluster LIST        member ids and peer URLs: 1=https://host:12379,2=...
+  --cluster-name NAME   name of the members' cluster               (raftexample)
   --client LIST         names of clients: alice,bob
-  --days N              how long the certificates are good for              (30)
+  --days N              how long the certificates are valid                 (30)
 
-Example, for one machine:
+Example, for one server:
   H=https://127.0.0.1; C=1=$H:12379,2=$H:22379,3=$H:32379
   raftexample certs --cluster $C --client alice
   for i in 1 2 3; do

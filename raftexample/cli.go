@@ -51,16 +51,16 @@ type command struct {
 // commands returns all subcommands. Without a subcommand, the program runs members.
 func commands() map[string]command {
 	return map[string]command{
-		"put":     {putUsage, 1, 2, "a key and at most one value are needed", putCommand},
-		"get":     {getUsage, 1, 1, "one key is needed", getCommand},
-		"del":     {delUsage, 1, 1, "one key is needed", delCommand},
-		"list":    {listUsage, 0, 1, "at most one prefix is needed", listCommand},
+		"put":     {putUsage, 1, 2, "expected a key and at most one value as arguments", putCommand},
+		"get":     {getUsage, 1, 1, "expected exactly one key as argument", getCommand},
+		"del":     {delUsage, 1, 1, "expected exactly one key as argument", delCommand},
+		"list":    {listUsage, 0, 1, "expected at most one prefix as argument", listCommand},
 		"members": {membersUsage, 0, 3, "unexpected arguments", membersCommand},
 		"health":  {healthUsage, 0, 0, "", healthCommand},
 		"status":  {statusUsage, 0, 0, "", statusCommand},
 		"bench":   {benchUsage, 0, 0, "", benchCommand},
-		"backup":  {backupUsage, 1, 1, "one file is needed", backupCommand},
-		"restore": {restoreUsage, 1, 1, "one file is needed", restoreCommand},
+		"backup":  {backupUsage, 1, 1, "expected exactly one file as argument", backupCommand},
+		"restore": {restoreUsage, 1, 1, "expected exactly one file as argument", restoreCommand},
 		"certs":   {certsUsage, 0, 0, "", certsCommand},
 		"version": {versionUsage, 0, 0, "", versionCommand},
 	}
@@ -83,7 +83,7 @@ func (c command) run(ctx context.Context, name string, args []string, s streams)
 	case err == nil:
 		err = work(ctx, rest, s)
 	case strings.HasPrefix(err.Error(), "flag provided but not defined"):
-		err = usagef("%w; what begins with - and is no flag goes behind --", err)
+		err = usagef("%w; put -- before arguments that begin with - but are not flags", err)
 	default:
 		err = usagef("%w", err)
 	}
@@ -101,26 +101,26 @@ func advice(err error) string {
 	_, unknown := errors.AsType[x509.UnknownAuthorityError](err)
 	switch {
 	case strings.Contains(text, "HTTP request to an HTTPS server"):
-		return "the members speak TLS: give https:// in --endpoints, and --ca FILE with their authorities\n"
+		return "the members speak TLS: give https:// in --endpoints, and --ca FILE with their CA certificate\n"
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return "the members do not speak TLS: give http:// in --endpoints, and neither --ca nor --cert and --key\n"
 	case unknown:
-		return "give --ca FILE with the authorities that have signed the certificates of the members\n"
+		return "give --ca FILE with the certificates of the CAs that signed the members' certificates\n"
 	case strings.Contains(text, "remote error: tls: ") && strings.Contains(text, "certificate"):
-		return "give --cert FILE and --key FILE, of an authority that the members know\n"
+		return "give --cert FILE and --key FILE, with a client certificate signed by a CA that the members trust\n"
 	}
 	return ""
 }
 
 const remoteUsage = `
 Flags for all commands that ask a cluster:
-  --endpoints LIST   where members serve clients: one after the other is asked
-                     (RAFTEXAMPLE_ENDPOINTS, or ports {1,2,3}2380 here)
+  --endpoints LIST   client addresses of the members, tried in turn
+                     (RAFTEXAMPLE_ENDPOINTS, or ports {1,2,3}2380 on localhost)
   --timeout D        how long to try                                       (10s)
-  --ca FILE          https, with members that these authorities vouch for
-  --cert FILE, --key FILE   https, with proof of who asks
-  --token-file FILE  holds the token of the cluster, for https or this machine
-  --insecure-token   send it to other machines over http too
+  --ca FILE          use https, and verify members with these CA certificates
+  --cert FILE, --key FILE   use https with this client certificate
+  --token-file FILE  the cluster's token; sent only over https or to localhost
+  --insecure-token   also send the token to remote servers over plain http
 RAFTEXAMPLE_CA, _CERT, _KEY and _TOKEN_FILE name these files for all commands.
 `
 
@@ -173,7 +173,7 @@ func (r *remote) config() (client.Config, error) {
 			endpoint = scheme + endpoint
 		}
 		if r.files.Enabled() && strings.HasPrefix(endpoint, "http://") {
-			return cfg, usagef("--ca, --cert and --key are for https, which %s is not", endpoint)
+			return cfg, usagef("--ca, --cert and --key are only for https, but endpoint %s uses http", endpoint)
 		}
 		cfg.Endpoints = append(cfg.Endpoints, endpoint)
 	}
@@ -199,7 +199,7 @@ func (r *remote) config() (client.Config, error) {
 // that the system's authorities apply.
 func clientTLS(files certs.Files) (*tls.Config, error) {
 	if (files.Cert == "") != (files.Key == "") {
-		return nil, usagef("--cert and --key: one needs the other")
+		return nil, usagef("--cert and --key must be given together")
 	}
 	return replicacerts.Files(files).ClientConfig()
 }
@@ -208,7 +208,7 @@ func clientTLS(files certs.Files) (*tls.Config, error) {
 func newClient(cfg client.Config) (*client.Client, error) {
 	c, err := client.New(cfg)
 	if errors.Is(err, client.ErrInsecureToken) {
-		return nil, usagef("%w: use https, as with --ca, or allow it with --insecure-token", err)
+		return nil, usagef("%w: use https (for example with --ca), or allow it with --insecure-token", err)
 	}
 	if err != nil {
 		return nil, usagef("%w", err)

@@ -100,7 +100,7 @@ func TestCommandMembersStatusHealthBench(t *testing.T) {
 	c.says("members", "add", "4", "http://127.0.0.1:1", "--learner")
 	require.Regexp(t, `(?m)^4 +learner +http://127.0.0.1:1$`, c.says("members"))
 	require.Eventually(t, func() bool {
-		return strings.Contains(c.says("status"), "\nmember 4, learner at http://127.0.0.1:1: no endpoint answers for it, nor does the leader hear from it\n")
+		return strings.Contains(c.says("status"), "\nmember 4, learner at http://127.0.0.1:1: not reached at any endpoint, and the leader has no contact with it\n")
 	}, patience, 10*time.Millisecond, "status shows a member that was never started")
 	c.says("members", "remove", "4")
 	require.Equal(t, 3, strings.Count(c.says("members"), "voter"))
@@ -138,7 +138,7 @@ func requireStatusWithout(t *testing.T, out, endpoint string) {
 	}
 	require.Contains(t, lines[4], endpoint+": ")
 	require.Contains(t, lines[4], "refused")
-	require.Regexp(t, `^member \d, voter at http://.*: no endpoint answers for it`, lines[5])
+	require.Regexp(t, `^member \d, voter at http://.*: not reached at any endpoint`, lines[5])
 }
 
 func TestBenchSharesClients(t *testing.T) {
@@ -179,16 +179,16 @@ func TestCommandMisuse(t *testing.T) {
 	t.Chdir(t.TempDir()) // some commands write certificates to the current directory
 	for _, tt := range []struct{ args, says string }{
 		{"put", "a key"}, {"put a b c", "a key"}, {"put a b --create --if-revision 3", "only one of them"}, {"get", "one key"}, {"get a%2 --encoded", "--encoded"},
-		{"del a b", "one key"}, {"list a b", "prefix"}, {"members add", "add what?"}, {"members add x", "not the id"},
+		{"del a b", "one key"}, {"list a b", "prefix"}, {"members add", "add: expected add, remove or lead, followed by a member id"}, {"members add x", "not the id"},
 		{"members lead 0", "not the id"}, {"members rename 3", "unexpected"}, {"status x", "unexpected"}, {"health x", "unexpected"}, {"bench x", "unexpected"},
 		{"bench --reads 101", "percentage"}, {"bench --clients 0", "positive"}, {"bench --size -1", "--size"},
 		{"bench --share 0", "--share"}, {"bench --gather 0", "--gather"}, {"bench --gather 1025", "1 to 1024"},
 		{"put a b --if-revision 0", "--create"}, {"del a --if-revision 0", "no key has"}, {"put a b --if-revision x", "a revision"},
-		{"get a --endpoints ftp://h:1", "endpoint"}, {"get a --cert c.pem", "needs the other"}, {"get a --timeout 0s", "positive"}, {"get a --unknown", "unknown"},
-		{"get a --timeout 5", "a unit, as 5s"}, {"put neg -5", "goes behind --"}, {"members add 4 10.0.0.1:1", "must begin with http://"},
+		{"get a --endpoints ftp://h:1", "endpoint"}, {"get a --cert c.pem", "must be given together"}, {"get a --timeout 0s", "positive"}, {"get a --unknown", "unknown"},
+		{"get a --timeout 5", "a unit, such as 5s"}, {"put neg -5", "put -- before"}, {"members add 4 10.0.0.1:1", "must begin with http://"},
 		{"restore x --cluster-name y --url 10.0.0.1:1", "must begin with http://"},
 		{"certs", "no certificate to make"}, {"certs --client a b", "unexpected"}, {"certs --client a --days 0", "--days"},
-		{"certs --client a/b", "no name"}, {"certs --cluster 1=http://", "host and port"}, {"certs --cluster 1=http://%", "peer URL"},
+		{"certs --client a/b", "invalid client name"}, {"certs --cluster 1=http://", "host and port"}, {"certs --cluster 1=http://%", "peer URL"},
 	} {
 		requireFails(t, 2, tt.says, strings.Fields(tt.args)...)
 	}

@@ -15,12 +15,12 @@ import (
 
 const membersUsage = `raftexample members prints the members, or changes them:
 
-  members add ID URL    URL is where its peers reach it; also moves and promotes
-  members remove ID     it stops, and its id cannot be used again
-  members lead ID       it becomes the leader
+  members add ID URL    add a member at this peer URL, or move or promote it
+  members remove ID     remove a member: it stops, and its id cannot be reused
+  members lead ID       transfer leadership to this member
 
-  --learner    add or make it one without a vote
-  --force      add or remove also where that may cost the cluster its majority
+  --learner    add the member as a learner (non-voter), or demote it to one
+  --force      add or remove even if that may cost the cluster its majority
 ` + remoteUsage
 
 func membersCommand(set *flag.FlagSet) task {
@@ -30,7 +30,7 @@ func membersCommand(set *flag.FlagSet) task {
 			return printMembers(ctx, c, s)
 		}
 		if len(args) < 2 {
-			return usagef("%s what?", args[0])
+			return usagef("%s: expected add, remove or lead, followed by a member id", args[0])
 		}
 		id, err := strconv.ParseUint(args[1], 10, 64)
 		if err != nil || id == 0 {
@@ -44,7 +44,7 @@ func membersCommand(set *flag.FlagSet) task {
 		case args[0] == "add" && len(args) == 2:
 			err := c.SetMember(ctx, id, "", *learner, safety)
 			if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Code == httpapi.CodeInvalid {
-				return usagef("member %d is new: say where its peers reach it, as in members add %d http://host:12379", id, id)
+				return usagef("member %d is new: give its peer URL, as in members add %d http://host:12379", id, id)
 			}
 			return err
 		case args[0] == "add" && len(args) == 3:
@@ -74,9 +74,9 @@ func printMembers(ctx context.Context, c *client.Client, s streams) error {
 	return w.Flush()
 }
 
-const healthUsage = `raftexample health fails unless a member serves: for health checks.
+const healthUsage = `raftexample health fails unless the member is healthy. Use it in health checks.
 
-  --endpoints 127.0.0.1:12380   is the default here; each one that is given must
+  --endpoints 127.0.0.1:12380   the default for this command; all endpoints must
                                 be healthy
 ` + remoteUsage
 

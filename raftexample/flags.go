@@ -83,7 +83,7 @@ func (o *options) check(rest []string, given map[string]bool) error {
 	case given["id"] && o.member.ID == 0:
 		return errors.New("--id 0: ids begin at 1")
 	case given["cluster"] && !given["id"]:
-		return errors.New("--cluster without --id: say which of the members this is")
+		return errors.New("--cluster without --id: use --id to specify which of the listed members to run")
 	case given["id"] && !given["cluster"]:
 		return errors.New("--id without --cluster: name the members, as in --cluster 1=http://a:12379,2=http://b:12379")
 	case o.member.MaxConns <= 0:
@@ -97,7 +97,7 @@ func (o *options) check(rest []string, given map[string]bool) error {
 	for _, name := range []string{"join", "listen-client", "listen-peer", "peer-cert", "peer-key", "peer-ca",
 		"client-cert", "client-key", "client-ca", "client-hosts", "token-file", "insecure"} {
 		if given[name] {
-			return fmt.Errorf("--%s is for one member: give --id and --cluster too", name)
+			return fmt.Errorf("--%s applies only when running a single member: give --id and --cluster too", name)
 		}
 	}
 	return nil
@@ -131,7 +131,7 @@ func durationVar(set *flag.FlagSet, p *time.Duration, name string, value time.Du
 	*p = value
 	set.Func(name, "", func(text string) (err error) {
 		if *p, err = time.ParseDuration(text); err != nil {
-			return errors.New("it needs a number and a unit, as 5s or 100ms")
+			return errors.New("a duration needs a number and a unit, such as 5s or 100ms")
 		}
 		return nil
 	})
@@ -144,7 +144,7 @@ const formatJSON formatFlag = "json"
 
 func (f *formatFlag) Set(name string) error {
 	if name != "text" && name != string(formatJSON) {
-		return errors.New("it must be text or json")
+		return errors.New("the log format must be text or json")
 	}
 	*f = formatFlag(name)
 	return nil

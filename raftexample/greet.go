@@ -33,7 +33,7 @@ func greet(ctx context.Context, members []*member.Member, opts options, stdout i
 	way := wayTo(opts.member)
 	first, last := way.url(members[0].ClientAddr()), way.url(members[len(members)-1].ClientAddr())
 	_, _ = fmt.Fprintf(stdout, `
-Member %d leads. The data are in %s. Try, in another terminal:
+Member %d leads. The data is in %s. Try, in another terminal:
 
   curl %[3]s-X PUT -d hello %[4]s/kv/greeting
   curl %[3]s%[5]s/kv/greeting
@@ -41,7 +41,7 @@ Member %d leads. The data are in %s. Try, in another terminal:
 
 or open %[4]s/ in a browser%[6]s.
 
-Ctrl-C ends it. raftexample help tells of put, get, status, bench and more.
+Ctrl-C stops it. raftexample help describes put, get, status, bench and more.
 
 `, leader, dir, way.flags, first, last, way.browser)
 }

@@ -45,7 +45,7 @@ func shellWith(t *testing.T, dir string, others map[string]string) func(script s
 
 // The test runs the example from the help of the command certs, unchanged.
 func TestDeployGuideCerts(t *testing.T) {
-	_, example, found := strings.Cut(certsUsage, "Example, for one machine:\n")
+	_, example, found := strings.Cut(certsUsage, "Example, for one server:\n")
 	require.True(t, found)
 	setup, status, found := strings.Cut(example, "  raftexample status")
 	require.True(t, found)

@@ -9,19 +9,19 @@ import (
 
 const usage = `raftexample is a replicated, linearizable key-value store over HTTP.
 
-  raftexample                      three members in this process, to try it
-  raftexample --id N --cluster L   one member; the same line restarts it
-  raftexample COMMAND              asks members, or prepares what they need:
+  raftexample                      run a three-member demo in this process
+  raftexample --id N --cluster L   start or restart one member
+  raftexample COMMAND              run a client or administration command:
 
     put, get, del, list   write, read, delete and list keys
-    status, health        of all members; of one, for health checks
-    members               who they are; add, promote, move, remove, lead
-    bench                 puts a load on a cluster, and measures it
-    backup, restore       keeps all data; begins a new cluster with them
-    certs, version        makes certificates for trials; tells what runs here
+    status, health        show all members' status; check the health of one
+    members               list, add, promote, move, remove; transfer leadership
+    bench                 measure a cluster's throughput and latency
+    backup, restore       back up all data; create a new cluster from a backup
+    certs, version        create test certificates; print the version
 
-  raftexample help COMMAND         what it does, and its flags
-  raftexample help flags           the flags of members
+  raftexample help COMMAND         describe a command and its flags
+  raftexample help flags           list the flags for running a member
 
 Examples:
   raftexample --id 1 --cluster 1=http://a:12379,2=http://b:12379 --insecure
@@ -36,22 +36,22 @@ const flagsUsage = `raftexample --id N --cluster LIST runs a member; without bot
   --data DIR             data of all members, in DIR/{id}   (./raftexample-data)
   --id N                 run this member only
   --cluster LIST         peer URLs: 1=http://host:12379,2=http://...
-  --join                 the cluster exists and this member was added to it
+  --join                 join an existing cluster that has added this member
   --listen-client ADDR   address for clients                   (127.0.0.1:12380)
   --listen-peer ADDR     address for peers            (host and port of own URL)
   --peer-cert FILE, --peer-key FILE, --peer-ca FILE   TLS between peers (https)
   --client-cert FILE, --client-key FILE               TLS for clients
-  --client-ca FILE       clients need certificates of these authorities
+  --client-ca FILE       require client certificates signed by these CAs
   --token-file FILE      holds a token that clients must send: 16 bytes or more
-  --client-hosts LIST    names that clients without token and TLS may call it by
-  --max-clients N        connections; the idlest is closed for a new one  (1024)
-  --insecure             serve other machines without TLS
-  --cluster-name NAME    members of others are refused             (raftexample)
-  --snapshot-entries N   the log is compacted after so many             (100000)
-  --snapshot-bytes N     or after so much                             (67108864)
-  --disk-reserve N       writes are refused while less is free        (67108864)
+  --client-hosts LIST    allowed Host names, if clients use no token and no TLS
+  --max-clients N        connection limit; evicts the longest idle one    (1024)
+  --insecure             allow non-loopback listen addresses without TLS
+  --cluster-name NAME    must be the same on all members           (raftexample)
+  --snapshot-entries N   compact the Raft log after N entries           (100000)
+  --snapshot-bytes N     or after N bytes                             (67108864)
+  --disk-reserve N       refuse writes below N bytes of free space    (67108864)
   --request-timeout D    how long a request may wait                        (5s)
-  --tick D               a heartbeat; elections take 10 to 20            (100ms)
+  --tick D               heartbeat interval; election timeout is 10-20x  (100ms)
   --log-level LEVEL      debug, info, warn or error                       (info)
   --log-format FORMAT    text or json                                     (text)
   --pprof                serve /debug/pprof/ to clients
@@ -66,7 +66,7 @@ func help(args []string, s streams) int {
 	c, known := commands()[topic]
 	switch {
 	case len(args) > 1:
-		_, _ = fmt.Fprintln(s.err, "raftexample help: one command is enough")
+		_, _ = fmt.Fprintln(s.err, "raftexample help: expected at most one command name")
 		return 2
 	case known:
 		text = c.usage

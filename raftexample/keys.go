@@ -18,7 +18,7 @@ import (
 	"github.com/raft/raft/raftexample/kvstore"
 )
 
-const putUsage = `raftexample put KEY [VALUE] puts a value or standard input; prints the revision.
+const putUsage = `raftexample put KEY [VALUE] writes VALUE or standard input; prints the revision.
 
   --create           only if there is no such key
   --if-revision N    only if the key has that revision
@@ -33,7 +33,7 @@ func revisionFlag(set *flag.FlagSet, notZero string) *kvstore.Condition {
 	set.Func("if-revision", "", func(text string) error {
 		revision, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
-			return errors.New("it must be a revision, as get --revision prints it")
+			return errors.New("expected a revision number, as printed by get --revision")
 		}
 		if revision == 0 {
 			return errors.New("no key has that revision" + notZero)
@@ -44,7 +44,7 @@ func revisionFlag(set *flag.FlagSet, notZero string) *kvstore.Condition {
 	return condition
 }
 
-const encodedUsage = `  --encoded          KEY is as list prints it: %0A stands for a byte
+const encodedUsage = `  --encoded          KEY is percent-encoded (such as %0A), as list prints it
 `
 
 // encodedKey returns the key in a form that fits on a line of text. It percent-encodes % and all
@@ -112,9 +112,9 @@ func putCommand(set *flag.FlagSet) task {
 	})
 }
 
-const getUsage = `raftexample get KEY prints the value, as it is.
+const getUsage = `raftexample get KEY prints the key's raw value.
 
-  --stale            as far as the member that answers knows
+  --stale            read the member's local state, which may be out of date
   --revision         print the revision instead of the value
 ` + encodedUsage + remoteUsage
 
@@ -158,9 +158,9 @@ func delCommand(set *flag.FlagSet) task {
 }
 
 const listUsage = `raftexample list [PREFIX] prints revisions and keys, in order. %, and bytes that
-are no printable text, become % and two digits: give such keys with --encoded.
+are not printable, are percent-encoded: give such keys with --encoded.
 
-  --values    values too, in quotes
+  --values    also print the values, in quotes
 ` + remoteUsage
 
 func listCommand(set *flag.FlagSet) task {

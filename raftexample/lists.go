@@ -41,14 +41,14 @@ func (f *listFlag) Set(list string) error {
 // clusterFlag is a list of members: 1=http://host:12379,2=http://...
 type clusterFlag struct{ members []raftnode.Member }
 
-var errNotUTF8 = errors.New("this is no text in UTF-8: save the file as that, or type the list")
+var errNotUTF8 = errors.New("the member list is not valid UTF-8: if it comes from a file, save that file as UTF-8, or type the list")
 
 var blanksAroundEqual = regexp.MustCompile(`\s*=\s*`)
 
 func (f *clusterFlag) Set(list string) error {
 	parts := cmdline.Items(blanksAroundEqual.ReplaceAllString(list, "="))
 	if len(parts) == 0 {
-		return errors.New("it names no member")
+		return errors.New("the list names no members")
 	}
 	if !utf8.ValidString(strings.Join(parts, "")) {
 		return errNotUTF8

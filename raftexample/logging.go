@@ -16,7 +16,7 @@ const lastLines = time.Second
 func openLog(stderr io.Writer, opts options) *logqueue.Writer {
 	return logqueue.New(stderr, func(lines uint64) []byte {
 		var line bytes.Buffer
-		newLogger(&line, slog.LevelWarn, opts.format).Warn("lines of the log were dropped, because the reader of the log was too slow", "lines", lines)
+		newLogger(&line, slog.LevelWarn, opts.format).Warn("dropped logging output because the reader of standard error was too slow", "lines", lines)
 		return line.Bytes()
 	})
 }

@@ -117,7 +117,7 @@ func serveMembers(ctx context.Context, opts options, stdout io.Writer, log *logq
 	opts.member.LogDropped = log.Dropped
 	members, err := start(ctx, opts.members(), logger)
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
-		logger.Info("stopped before it began", "why", err)
+		logger.Info("stopped before startup had finished", "why", err)
 		return nil
 	}
 	if errors.Is(err, storage.ErrCorrupt) || errors.Is(err, storage.ErrWrongStore) {
@@ -144,7 +144,7 @@ func serveMembers(ctx context.Context, opts options, stdout io.Writer, log *logq
 }
 
 // errPermanent marks errors that would occur again at the next start.
-var errPermanent = errors.New("starting again does not help")
+var errPermanent = errors.New("restarting will not fix this error")
 
 // exitStatus returns the exit status for a command that fails with err: 2 for wrong use and for a
 // removed member, otherwise 1. A missing or invalid file always gives 1, because the file may be
@@ -182,7 +182,7 @@ func start(ctx context.Context, configs []member.Config, logger *slog.Logger) ([
 		group.Go(func() (err error) {
 			started[i], err = member.Start(ctx, cfg)
 			if errors.Is(err, raftnode.ErrRemoved) && len(configs) > 1 {
-				logger.Warn("a member is not started", "member", cfg.ID, "why", err)
+				logger.Warn("a member was not started because it was removed from the cluster", "member", cfg.ID, "why", err)
 				return nil
 			}
 			if err != nil {
@@ -200,7 +200,7 @@ func start(ctx context.Context, configs []member.Config, logger *slog.Logger) ([
 		return nil, err
 	}
 	if len(members) == 0 {
-		return nil, errors.New("all members were removed: remove the data directory to begin anew")
+		return nil, errors.New("all members were removed from the cluster: delete the data directory to start a new cluster")
 	}
 	return members, nil
 }

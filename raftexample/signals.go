@@ -30,7 +30,7 @@ func untilInterrupted() (context.Context, context.CancelFunc) {
 			<-signals
 		}
 		last := logqueue.New(os.Stderr, nil)
-		_, _ = fmt.Fprintln(last, "raftexample: stopped at once")
+		_, _ = fmt.Fprintln(last, "raftexample: received a second signal, exiting at once")
 		last.Flush(sameSignal)
 		os.Exit(1)
 	}()
@@ -90,7 +90,7 @@ func (h *hangUps) reload(ctx context.Context, members []*member.Member, log *slo
 		case <-ctx.Done():
 			return
 		case <-h.signals:
-			log.Info("SIGHUP: certificates are read again, and members go on; SIGTERM ends them")
+			log.Info("SIGHUP: reloading certificates; members keep running (use SIGTERM to stop them)")
 			for _, m := range members {
 				m.Reload()
 			}

@@ -16,10 +16,10 @@ import (
 	"github.com/raft/raft/raftexample/client"
 )
 
-const statusUsage = `raftexample status asks each endpoint, and names the members that no endpoint
-answers for. It fails if no leader answers.
+const statusUsage = `raftexample status prints each endpoint's status, and lists the members that
+were not reached at any endpoint. It fails if no leader responds.
 
-  --json    for programs: what each endpoint answers, or why it does not
+  --json    print each endpoint's response or error as JSON
 ` + remoteUsage
 
 // endpointState is what an endpoint answers, in the form of status --json.
@@ -112,15 +112,15 @@ func printOthers(states []*client.MemberStatus, s streams) {
 	heard := map[uint64]string{}
 	for _, st := range states {
 		for _, p := range st.Peers { // empty except on the leader
-			heard[p.ID] = ", nor does the leader hear from it"
+			heard[p.ID] = ", and the leader has no contact with it"
 			if p.Active && p.Match > 0 { // Active alone is not enough: it starts as true for a new member
-				heard[p.ID] = ", but the leader hears from it"
+				heard[p.ID] = ", but the leader is in contact with it"
 			}
 		}
 	}
 	for _, m := range latest.Members {
 		if !slices.ContainsFunc(states, func(st *client.MemberStatus) bool { return st.ID == m.ID }) {
-			s.printf("member %d, %s at %s: no endpoint answers for it%s\n", m.ID, m.Role, m.URL, heard[m.ID])
+			s.printf("member %d, %s at %s: not reached at any endpoint%s\n", m.ID, m.Role, m.URL, heard[m.ID])
 		}
 	}
 }

@@ -48,7 +48,7 @@ func (a *Authority) Member(cluster string, id uint64, hosts []string, life time.
 }
 
 // ErrClientName: the name of the client cannot be used in a file name.
-var ErrClientName = errors.New("it is no name for a client")
+var ErrClientName = errors.New("invalid client name: it cannot be used in a file name")
 
 // Client creates or replaces the certificate of a client. It may return ErrClientName.
 func (a *Authority) Client(name string, life time.Duration) (Files, error) {

@@ -89,7 +89,7 @@ func namesMember(cluster string) func(tls.ConnectionState) error {
 // VerifyMember checks that the other end has the certificate of the member with this id.
 func VerifyMember(cs tls.ConnectionState, cluster string, id uint64) error {
 	if len(cs.PeerCertificates) == 0 {
-		return errors.New("there is no certificate")
+		return errors.New("the peer presented no certificate")
 	}
 	return checkMember(cs.PeerCertificates[0], cluster, id)
 }

@@ -66,7 +66,7 @@ type Client struct {
 }
 
 // ErrInsecureToken: the token would be sent to another machine without TLS.
-var ErrInsecureToken = errors.New("the token would be readable on its way, without TLS")
+var ErrInsecureToken = errors.New("refusing to send the token to a remote server without TLS")
 
 func isLoopback(host string) bool {
 	addr, err := netip.ParseAddr(host)
@@ -98,7 +98,7 @@ func New(cfg Config) (*Client, error) {
 		cfg.AttemptTimeout = 6 * time.Second
 	}
 	if cfg.Gather < 0 || cfg.Gather > api.MaxBatchOps {
-		return nil, fmt.Errorf("%d operations cannot be gathered in a request, but 1 to %d", cfg.Gather, api.MaxBatchOps)
+		return nil, fmt.Errorf("invalid Config.Gather %d: the number of operations per batch must be 1 to %d", cfg.Gather, api.MaxBatchOps)
 	}
 	cfg.Gather = cmp.Or(cfg.Gather, defaultGather)
 	c := &Client{cfg: cfg, name: strings.ToLower(rand.Text())}
@@ -271,10 +271,10 @@ func (c *Client) send(ctx context.Context, endpoint string, rq request) (*http.R
 // notAMember returns the error for an answer from another kind of server, such as the login page of
 // a network.
 func notAMember(status string, body []byte) error {
-	return fmt.Errorf("%w: it answers %s%s", errNotAMember, status, excerpt(body))
+	return fmt.Errorf("%w: it responded with %s%s", errNotAMember, status, excerpt(body))
 }
 
-var errNotAMember = errors.New("this is no member of a cluster")
+var errNotAMember = errors.New("the endpoint is not a raftexample member")
 
 // attemptsError is the error of a request that no member has served. It has the last error of each
 // endpoint. In the text, endpoints with the same error share a line.
@@ -327,7 +327,7 @@ func (a attemptsError) Error() string {
 		lines = append(lines, strings.Join(said[why], ", ")+": "+why)
 	}
 	if len(lines) > 1 {
-		lines = append([]string{"no member has served it:"}, lines...)
+		lines = append([]string{"the request failed on all endpoints tried:"}, lines...)
 	}
 	return strings.Join(lines, "\n  ")
 }
@@ -348,7 +348,7 @@ func reason(err error) string {
 		err = sent.Err
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return "no answer in time"
+		return "timed out waiting for a response"
 	}
 	return err.Error()
 }

@@ -240,7 +240,7 @@ func TestSuccessOnlyFromMember(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, endpoint := serve(t, page)
-			require.ErrorContains(t, request(open(endpoint)), "no member of a cluster")
+			require.ErrorContains(t, request(open(endpoint)), "not a raftexample member")
 		})
 	}
 }
@@ -283,7 +283,7 @@ func TestErrorNamesEachMember(t *testing.T) {
 	_, three := serve(t, says(503, `{"error":"shutting down","code":"unavailable"}`), func(http.ResponseWriter) { cancel(); <-silent })
 	defer close(silent)
 	_, err := open(none, one, two, three).Get(ctx, "a", false)
-	require.Regexp(t, `^no member has served it:
+	require.Regexp(t, `^the request failed on all endpoints tried:
   `+none+`: dial tcp .*: connection refused
   `+one+`: no leader is known
   `+two+`: 502 Bad Gateway: <html> <b>bad gateway</b>

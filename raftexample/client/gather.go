@@ -347,14 +347,14 @@ func refusesBatches(err error) bool {
 func resultsIn(body []byte, count int) ([]api.BatchResult, error) {
 	var answer api.BatchAnswer
 	if err := json.Unmarshal(body, &answer); err != nil {
-		return nil, fmt.Errorf("the answer to a batch is invalid: %w", err)
+		return nil, fmt.Errorf("invalid batch response: %w", err)
 	}
 	if len(answer.Results) != count {
-		return nil, fmt.Errorf("the answer to a batch of %d has %d results", count, len(answer.Results))
+		return nil, fmt.Errorf("invalid batch response: sent %d operations, but got %d results", count, len(answer.Results))
 	}
 	for _, r := range answer.Results {
 		if r.Status < http.StatusOK || r.Status > 599 {
-			return nil, fmt.Errorf("the answer to a batch has a result with the status %d", r.Status)
+			return nil, fmt.Errorf("invalid batch response: a result has the invalid HTTP status %d", r.Status)
 		}
 	}
 	return answer.Results, nil

@@ -37,6 +37,6 @@ func redirectMessage(resp *http.Response) string {
 		return resp.Status
 	}
 	to.User, to.Path, to.RawPath, to.RawQuery, to.Fragment = nil, "", "", "", ""
-	return resp.Status + ": this endpoint is no member, but sends clients to " + to.String() +
+	return resp.Status + ": this endpoint is not a cluster member, but sends clients to " + to.String() +
 		": the request had no effect; give the URL of a member as the endpoint"
 }

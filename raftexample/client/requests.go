@@ -93,7 +93,7 @@ func single(op *api.BatchOp) request {
 func revisionOf(etag string) (uint64, error) {
 	revision, err := strconv.ParseUint(strings.Trim(etag, `"`), 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("the answer has no revision: ETag %q", etag)
+		return 0, fmt.Errorf("the response has no revision: invalid ETag %q", etag)
 	}
 	return revision, nil
 }
@@ -132,7 +132,7 @@ func (c *Client) List(ctx context.Context, prefix string, values bool, each func
 		for _, item := range body.Keys {
 			key, err := url.PathUnescape(item.Key)
 			if err != nil {
-				return fmt.Errorf("the answer has an invalid key: %w", err)
+				return fmt.Errorf("the response has an invalid key: %w", err)
 			}
 			err = each(api.Item{Key: []byte(key), Value: api.Value{Data: item.Value, Revision: item.Revision}})
 			if err != nil {

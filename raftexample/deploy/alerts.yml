@@ -18,7 +18,7 @@ groups:
         expr: up == 0 and on (job, instance) last_over_time(raftexample_term[1w])
         for: 2m
         labels: {severity: page}
-        annotations: {summary: "{{ $labels.instance }} does not answer: if another member fails, there may be no majority"}
+        annotations: {summary: "{{ $labels.instance }} does not respond: if another member fails, there may be no majority"}
       - alert: RaftLeaderUnstable
         expr: increase(raftexample_leader_changes_seen_total[15m]) > 4
         labels: {severity: warn}
@@ -44,7 +44,7 @@ groups:
         expr: raftexample_peer_active == 0
         for: 1m
         labels: {severity: warn}
-        annotations: {summary: "The leader does not hear from member {{ $labels.peer }}"}
+        annotations: {summary: "The leader receives no messages from member {{ $labels.peer }}"}
       - alert: RaftSlowToApply
         expr: raftexample_proposals_committed_total - raftexample_proposals_applied_total > 10000
         for: 2m
@@ -67,8 +67,8 @@ groups:
       - alert: RaftChecksumErrors
         expr: increase(raftexample_transport_refused_total{reason=~"garbage|snapshot-corrupt"}[1h]) > 0
         labels: {severity: warn}
-        annotations: {summary: "{{ $labels.instance }} has refused bytes that were changed on their way: its log names the peer; check the network between them"}
+        annotations: {summary: "{{ $labels.instance }} has rejected data that was corrupted in transit: its logging output names the peer; check the network between them"}
       - alert: RaftCertificateExpires
         expr: raftexample_certificate_expiry_timestamp_seconds - time() < 7 * 86400
         labels: {severity: warn}
-        annotations: {summary: "The certificate of {{ $labels.instance }} for {{ $labels.for }}, or its authority, expires in {{ $value | humanizeDuration }}"}
+        annotations: {summary: "The certificate of {{ $labels.instance }} for {{ $labels.for }}, or its CA, expires in {{ $value | humanizeDuration }}"}

@@ -19,7 +19,7 @@ const (
 
 func (h *Handler) getBackup(ctx context.Context, w http.ResponseWriter, _ *http.Request) error {
 	if !h.backups.TryAcquire(1) {
-		return errorf(http.StatusServiceUnavailable, "%d backups are under way, the limit: try again", maxBackups)
+		return errorf(http.StatusServiceUnavailable, "the limit of %d concurrent backups is reached: try again later", maxBackups)
 	}
 	defer h.backups.Release(1)
 	state, err := h.openBackup(ctx)
@@ -28,7 +28,7 @@ func (h *Handler) getBackup(ctx context.Context, w http.ResponseWriter, _ *http.
 	}
 	err = sendBackup(w, state)
 	if err := errors.Join(err, state.Close()); err != nil {
-		h.log.Warn("backup cut short", "err", err)
+		h.log.Warn("backup failed while it was being sent to the client", "err", err)
 		// The client has received status 200 already, so only a broken connection can show that the
 		// backup is incomplete.
 		panic(http.ErrAbortHandler)

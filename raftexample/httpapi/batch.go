@@ -73,7 +73,7 @@ func decodeBatch(body []byte) ([]BatchOp, error) {
 		return nil, err
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return nil, errorf(http.StatusBadRequest, "the body continues after the batch")
+		return nil, errorf(http.StatusBadRequest, "the request body has trailing data after the batch")
 	}
 	return ops, nil
 }
@@ -125,7 +125,7 @@ func checkForm(op []byte) error {
 	for {
 		before, rest, found := bytes.Cut(op, []byte(`"`))
 		if bytes.IndexByte(before, '[') >= 0 {
-			return errors.New("a value must be text, in base64")
+			return errors.New("unexpected JSON array: a value must be a base64 string")
 		}
 		if !found {
 			return nil
@@ -137,11 +137,11 @@ func checkForm(op []byte) error {
 		}
 		at := slices.Index(opFields, string(text))
 		if at < 0 || seen&(1<<at) != 0 {
-			return fmt.Errorf("field %q is unknown, or there twice", text)
+			return fmt.Errorf("field %q is unknown or duplicated", text)
 		}
 		seen |= 1 << at
 		if value := bytes.TrimLeft(op[1:], " \t\r\n"); bytes.HasPrefix(value, []byte("null")) {
-			return fmt.Errorf("field %q is null: leave it out, if it is to say nothing", text)
+			return fmt.Errorf("field %q is null: omit the field instead", text)
 		}
 	}
 }
@@ -165,13 +165,13 @@ func expect(d *json.Decoder, want ...json.Token) error {
 	for _, token := range want {
 		got, err := d.Token()
 		if errors.Is(err, io.EOF) {
-			err = errors.New(`it ends too early: it must be of the form {"ops": [...]}`)
+			err = errors.New(`unexpected end of JSON: a batch must be of the form {"ops": [...]}`)
 		}
 		if err != nil {
-			return errorf(http.StatusBadRequest, "the body is no batch: %v", err)
+			return errorf(http.StatusBadRequest, "invalid batch request: %v", err)
 		}
 		if got != token {
-			return errorf(http.StatusBadRequest, `the body is no batch: %v instead of %v: it must be of the form {"ops": [...]}`, got, token)
+			return errorf(http.StatusBadRequest, `invalid batch request: found %v instead of %v: the body must be of the form {"ops": [...]}`, got, token)
 		}
 	}
 	return nil
@@ -183,21 +183,21 @@ func checkOp(op *BatchOp) error {
 	switch op.Op {
 	case BatchPut:
 		if op.Value == nil {
-			return errors.New(`a put needs a value, which may be ""`)
+			return errors.New(`a put operation needs a value field, which may be ""`)
 		}
 	case BatchGet:
 		if op.IfMatch != nil || op.IfNoneMatch != nil || op.IdempotencyKey != nil {
-			return errors.New("a get takes no condition and no idempotency_key")
+			return errors.New("a get operation accepts no condition (if_match, if_none_match) and no idempotency_key")
 		}
 	case BatchDelete:
 	default:
 		return errors.New("unknown op " + strconv.Quote(op.Op) + ": it must be put, get or delete")
 	}
 	if op.Op != BatchPut && op.Value != nil {
-		return errors.New("only a put takes a value")
+		return errors.New("only a put operation may have a value field")
 	}
 	if op.Op != BatchGet && op.Consistency != nil {
-		return errors.New("only a get takes a consistency")
+		return errors.New("only a get operation may have a consistency field")
 	}
 	return nil
 }
@@ -207,7 +207,7 @@ func checkOp(op *BatchOp) error {
 // operation would then use the wrong key.
 func keyOfOp(op *BatchOp) (string, error) {
 	if !isASCII(op.Key) {
-		return "", errorf(http.StatusBadRequest, "malformed key: what is not ASCII must be percent-encoded")
+		return "", errorf(http.StatusBadRequest, "malformed key: non-ASCII characters must be percent-encoded")
 	}
 	return decodeKey(op.Key)
 }
@@ -230,7 +230,7 @@ func optionalField(name string, field *string) (string, error) {
 	case *field == "":
 		return "", errorf(http.StatusBadRequest, "%s is empty", name)
 	case !isASCII(*field):
-		return "", errorf(http.StatusBadRequest, "%s is not in ASCII", name)
+		return "", errorf(http.StatusBadRequest, "%s must contain only ASCII characters", name)
 	}
 	return *field, nil
 }

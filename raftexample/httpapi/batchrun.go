@@ -51,7 +51,7 @@ func (b *batch) run(ctx context.Context) error {
 	// an upper bound for the number of operations.
 	count := int64(min(bytes.Count(body, []byte("{")), MaxBatchOps))
 	if !b.h.batched.TryAcquire(count) {
-		return errorf(http.StatusServiceUnavailable, "%d operations of batches are in progress, the limit: try again", maxBatched)
+		return errorf(http.StatusServiceUnavailable, "the limit of %d concurrent batch operations is reached: try again later", maxBatched)
 	}
 	defer b.h.batched.Release(count)
 	if err := b.decode(body); err != nil {
@@ -88,7 +88,7 @@ func (b *batch) decode(body []byte) error {
 	// means UTF-16 or a byte-order mark.
 	if len(body) > 1 && (body[0] == 0 || body[1] == 0 || body[0] >= utf8.RuneSelf) {
 		if body, err = textfile.Decode(body); err != nil {
-			return errorf(http.StatusBadRequest, "the body is no batch: %v", err)
+			return errorf(http.StatusBadRequest, "invalid batch request: %v", err)
 		}
 	}
 	if b.ops, err = decodeBatch(body); err != nil {
@@ -125,7 +125,7 @@ func (b *batch) write(ctx context.Context, i int) {
 }
 
 var errBatchFull = errorf(http.StatusServiceUnavailable,
-	"the answer to the batch holds values of %d bytes, the limit: ask for this one again", maxBatchValues)
+	"the batch response has reached the limit of %d bytes of values: send this operation again in another request", maxBatchValues)
 
 // read executes all gets: first the stale ones, then the others after a single Store.Barrier.
 func (b *batch) read(ctx context.Context) {

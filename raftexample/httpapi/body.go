@@ -41,7 +41,7 @@ func bodiless(serve endpoint) endpoint {
 	return func(ctx context.Context, w http.ResponseWriter, r *http.Request) error {
 		if r.ContentLength != 0 && !hasEmptyChunks(r) {
 			w.Header().Set("Connection", "close") // so the server does not wait for the body
-			return errorf(http.StatusBadRequest, "%s takes no body here", r.Method)
+			return errorf(http.StatusBadRequest, "a %s request to this path must not have a body", r.Method)
 		}
 		return serve(ctx, w, r)
 	}
@@ -72,11 +72,11 @@ func hasEmptyChunks(r *http.Request) bool {
 // bytes would be stored as the value.
 func checkWhole(w http.ResponseWriter, r *http.Request) error {
 	if r.Header.Get("Content-Range") != "" {
-		return errorf(http.StatusBadRequest, "Content-Range: a part cannot be written, send the whole value")
+		return errorf(http.StatusBadRequest, "Content-Range is not supported: send the whole value")
 	}
 	if coding := r.Header.Get("Content-Encoding"); coding != "" && !strings.EqualFold(coding, "identity") {
 		w.Header().Set("Accept-Encoding", "identity")
-		return errorf(http.StatusUnsupportedMediaType, "Content-Encoding %q: send the body as it is", coding)
+		return errorf(http.StatusUnsupportedMediaType, "Content-Encoding %q is not supported: send the body unencoded", coding)
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func (s *reservation) grow(size int) error {
 		// Close the connection, because further requests on it would need memory, too.
 		s.w.Header().Set("Connection", "close")
 		return errorf(http.StatusServiceUnavailable,
-			"requests in progress hold %d bytes, the limit: try again", s.h.opts.MaxBodyBytes)
+			"requests in progress have reached the limit of %d bytes of memory: try again later", s.h.opts.MaxBodyBytes)
 	}
 	s.held += more
 	return nil

@@ -71,7 +71,7 @@ func taggedRevision(tag string) (uint64, error) {
 	revision, err := strconv.ParseUint(number, 10, 64)
 	if !isQuoted || !ends || err != nil || revision == 0 {
 		return 0, errorf(http.StatusBadRequest,
-			"If-Match must be * or the ETag of an answer, as in \"12\", with its quotes")
+			"If-Match must be * or the ETag of a response, as in \"12\", with its quotes")
 	}
 	return revision, nil
 }

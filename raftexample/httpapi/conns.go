@@ -72,7 +72,7 @@ func NewServer(h *Handler) *http.Server {
 func LimitConns(server *http.Server, limit int, closed func()) {
 	log := server.ErrorLog.Writer().(*serverLog)
 	c := &conns{max: limit, open: map[net.Conn]*connEntry{}, closing: func(conn net.Conn) {
-		log.closed.warn("a connection was closed, since there are too many", "from", conn.RemoteAddr().String(), "limit", limit)
+		log.closed.warn("closed a connection because the connection limit is reached", "from", conn.RemoteAddr().String(), "limit", limit)
 		if closed != nil {
 			closed()
 		}

@@ -116,7 +116,7 @@ func TestConnectionLimitClosesIdlest(t *testing.T) {
 	status, _ := answer(t, last)
 	require.Equal(t, 404, status, "the newest connection is served")
 	require.EqualValues(t, limit, closed.Load())
-	require.Equal(t, 1, strings.Count(out.String(), `msg="a connection was closed, since there are too many" port=clients from=127.0.0.1:`))
+	require.Equal(t, 1, strings.Count(out.String(), `msg="closed a connection because the connection limit is reached" port=clients from=127.0.0.1:`))
 }
 
 func TestConnectionLimitClosesStuckClients(t *testing.T) {

@@ -34,7 +34,7 @@ func errorf(status int, format string, args ...any) error {
 }
 
 // ErrNoSpace: the disk is nearly full. The write would add data, so it had no effect.
-var ErrNoSpace = errors.New("no space left for more data")
+var ErrNoSpace = errors.New("no space left on disk for more data")
 
 // storeErrors maps errors of the store to answers. The first matching row is used.
 var storeErrors = []struct {

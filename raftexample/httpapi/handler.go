@@ -168,7 +168,7 @@ func (h *Handler) route(w http.ResponseWriter, r *http.Request) {
 func (h *Handler) begin(ctx context.Context) (_ context.Context, end func(), _ error) {
 	done, ok := protectConn(ctx)
 	if !ok {
-		return nil, nil, errorf(http.StatusServiceUnavailable, "too many requests wait for the store: try again")
+		return nil, nil, errorf(http.StatusServiceUnavailable, "too many requests are waiting for the key-value store: try again later")
 	}
 	ctx, cancel := context.WithTimeout(ctx, h.opts.Timeout)
 	return ctx, func() {
@@ -210,7 +210,7 @@ func (h *Handler) serve(m methods) http.Handler {
 			return
 		case !ok:
 			w.Header().Set("Allow", allowed)
-			h.fail(w, r, errorf(http.StatusMethodNotAllowed, "%s is not allowed here, but %s", r.Method, allowed))
+			h.fail(w, r, errorf(http.StatusMethodNotAllowed, "method %s is not allowed for this path; allowed methods: %s", r.Method, allowed))
 			return
 		}
 		if err := serve(r.Context(), w, r); err != nil {
@@ -253,7 +253,7 @@ func (q *parameters) refuse(format string, args ...any) {
 func (q *parameters) boolean(name string) bool {
 	v := q.Get(name)
 	if q.Has(name) && v != "true" && v != "false" {
-		q.refuse("%s %q: say true or false", name, v)
+		q.refuse("invalid parameter %s %q: it must be true or false", name, v)
 	}
 	return v == "true"
 }

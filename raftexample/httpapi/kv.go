@@ -91,7 +91,7 @@ func (h *Handler) lookUp(ctx context.Context, key string, admit func(size int) e
 func isStale(consistency string) (bool, error) {
 	if consistency != "stale" {
 		return false, errorf(http.StatusBadRequest,
-			"consistency %q: leave it out for a linearizable read, or say stale", consistency)
+			"invalid consistency %q: use stale, or omit it for a linearizable read", consistency)
 	}
 	return true, nil
 }

@@ -92,7 +92,8 @@ func (q *parameters) list() kvstore.ListRequest {
 	}
 	rq.After, err = base64.RawURLEncoding.DecodeString(q.Get("continue"))
 	if err != nil || len(rq.After) > MaxKeyBytes || len(rq.Prefix) > MaxKeyBytes {
-		q.refuse("continue and prefix: a key has at most %d bytes, and continue must be what \"next\" was", MaxKeyBytes)
+		q.refuse("invalid continue or prefix parameter: keys are limited to %d bytes, "+
+			"and continue must be the \"next\" value of the previous response", MaxKeyBytes)
 	}
 	return rq
 }

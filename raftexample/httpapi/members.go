@@ -20,7 +20,7 @@ func (h *Handler) getMembers(_ context.Context, w http.ResponseWriter, _ *http.R
 func memberID(r *http.Request) (uint64, error) {
 	id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
 	if err != nil || id == 0 {
-		return 0, errorf(http.StatusBadRequest, "member id %q: it must be a number from 1 on", r.PathValue("id"))
+		return 0, errorf(http.StatusBadRequest, "member id %q: it must be a positive number", r.PathValue("id"))
 	}
 	return id, nil
 }

@@ -138,9 +138,9 @@ func advise(c Cluster) advised {
 	}
 	a := advised{Cluster: c, Summary: majority.Summary(), Advice: majority.Advice(remedies)}
 	a.Alarm = majority.Leader == "" || len(majority.Silent) > 0 || majority.Spare() < 0
-	remedy := "Make room there, or delete keys: deletes and reads still work."
+	remedy := "Free disk space on that member, or delete keys: deletes and reads still work."
 	if majority.Working() < majority.Needed() {
-		remedy = "Make room there."
+		remedy = "Free disk space on that member."
 	}
 	for _, m := range c.Members {
 		if m.Report != nil && m.Report.Disk.Full {

@@ -57,11 +57,12 @@ func ReadTokens(path string) ([]string, error) {
 		case token == "":
 			continue
 		case strings.ContainsFunc(token, func(r rune) bool { return !unicode.IsPrint(r) }):
-			return nil, fmt.Errorf("%s: line %d holds a character that cannot be seen: remove it", path, i+1)
+			return nil, fmt.Errorf("%s: line %d contains a non-printable character: remove it", path, i+1)
 		case several && strings.ContainsAny(token, " #"):
 			// The file has no syntax for comments. Refuse a line that looks like a comment, so that
 			// it does not become a token.
-			return nil, fmt.Errorf("%s: line %d holds a blank or #, as remarks do: a file with several lines holds a token on each", path, i+1)
+			return nil, fmt.Errorf("%s: line %d contains a space or #: a token file with several lines must have one token per line, "+
+				"and no comments", path, i+1)
 		}
 		tokens = append(tokens, token)
 	}
@@ -89,7 +90,8 @@ func (t *Token) accept(tokens []string) {
 	t.last = strings.Join(tokens, "\n")
 	for _, token := range tokens {
 		if strings.ContainsAny(token, "\"'#") {
-			t.log.Warn("a token holds a quotation mark or #, which clients must send, too: remove what is not part of it", "file", t.path)
+			t.log.Warn("a token contains a quotation mark or #, which clients must send as part of the token: "+
+				"remove any quotes or comments from the token file", "file", t.path)
 		}
 	}
 	for i := range t.sums {
@@ -108,7 +110,7 @@ func (t *Token) current() [maxTokens]access.Sum {
 		t.log.Error("the token cannot be read, so the last valid one stays in use", "err", err)
 	case err == nil && strings.Join(tokens, "\n") != t.last:
 		t.accept(tokens)
-		t.log.Info("the token was read again", "file", t.path, "valid", len(tokens))
+		t.log.Info("reloaded the token file", "file", t.path, "valid", len(tokens))
 	}
 	return t.sums
 }
@@ -146,7 +148,7 @@ func (h *Handler) guard(next http.Handler) http.Handler {
 			w.Header().Set("Connection", "close") // so the server does not wait for a body
 			reason := "the request needs the token of this cluster"
 			if r.Header.Get("Authorization") != "" {
-				reason = "the token is not that of this cluster"
+				reason = "the token does not match this cluster's token"
 			}
 			h.fail(w, r, errorf(http.StatusUnauthorized, "%s", reason))
 			return
@@ -169,7 +171,8 @@ func (h *Handler) checkHost(r *http.Request) error {
 		return nil
 	}
 	return errorf(http.StatusMisdirectedRequest,
-		"this member is not known as %q: ask for it by address, or have it started with that name in --client-hosts, or with a token or TLS for clients", host)
+		"host name %q is not allowed: connect by IP address, or start the member with that name in --client-hosts, "+
+			"or with a token or TLS for clients", host)
 }
 
 // Forbid answers with status 403 and err as the reason.

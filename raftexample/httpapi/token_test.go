@@ -57,7 +57,7 @@ func TestTokenIsRequired(t *testing.T) {
 		w := request(t, h, "GET", "/kv/known", "", "Authorization", tt.authorization)
 		require.Equal(t, tt.status, w.Code, tt.name)
 		if tt.status == 401 && tt.authorization != "" {
-			require.Contains(t, errorIn(t, w.Body.String()), "the token is not that of", tt.name)
+			require.Contains(t, errorIn(t, w.Body.String()), "the token does not match", tt.name)
 		}
 	}
 	for _, path := range []string{"/kv/known", "/status", "/members", "/batch", "/nothing"} {
@@ -94,8 +94,8 @@ func TestTokenFileEncodings(t *testing.T) {
 		{"spaces and empty lines around the token", " \n\t" + old + " \r\n\r\n", []string{old}, ""},
 		{"a byte-order mark", "\ufeff" + old + "\r\n", []string{old}, ""},
 		{"two tokens", old + "\n\n" + fresh + "\n", []string{old, fresh}, ""},
-		{"a byte-order mark between two tokens", old + "\n\ufeff" + fresh, nil, "line 2 holds a character that cannot be seen"},
-		{"a comment line", "\n" + old + "\nsince the first of May", nil, "line 3 holds a blank"},
+		{"a byte-order mark between two tokens", old + "\n\ufeff" + fresh, nil, "line 2 contains a non-printable character"},
+		{"a comment line", "\n" + old + "\nsince the first of May", nil, "line 3 contains a space"},
 		{"a token in a comment", "#" + old + "\n" + fresh, nil, "line 1"},
 		{"three tokens", old + "\n" + fresh + "\nand-one-more-token", nil, "at most 2"},
 		{"a valid token and a short one", old + "\nshort", nil, "of 5 bytes"},

@@ -71,7 +71,7 @@ func CheckBackup(src io.Reader) (Backup, error) {
 // or the storage. After an error, st may be unusable.
 func Restore(st *storage.Store, src io.Reader, only Member) (Backup, error) {
 	if !st.IsNew() {
-		return Backup{}, errors.New("kvstore: the store is not new")
+		return Backup{}, errors.New("kvstore: cannot restore a backup into a store that is not new")
 	}
 	in := snapshotStream{src: src}
 	meta, err := in.header(true)

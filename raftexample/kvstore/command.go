@@ -18,16 +18,16 @@ const (
 
 var (
 	// ErrKeySize: the key is empty or longer than MaxKeySize.
-	ErrKeySize = fmt.Errorf("kvstore: a key has 1 to %d bytes", MaxKeySize)
+	ErrKeySize = fmt.Errorf("kvstore: a key must have 1 to %d bytes", MaxKeySize)
 	// ErrValueSize: the value is longer than MaxValueSize.
-	ErrValueSize = fmt.Errorf("kvstore: a value has at most %d bytes", MaxValueSize)
+	ErrValueSize = fmt.Errorf("kvstore: a value may have at most %d bytes", MaxValueSize)
 	// ErrIdempotencyKeySize: the idempotency key is longer than MaxIdempotencyKeySize.
-	ErrIdempotencyKeySize = fmt.Errorf("kvstore: an idempotency key has at most %d bytes", MaxIdempotencyKeySize)
+	ErrIdempotencyKeySize = fmt.Errorf("kvstore: an idempotency key may have at most %d bytes", MaxIdempotencyKeySize)
 	// ErrMalformed: the data of an entry cannot be decoded. A malformed command has no effect.
 	ErrMalformed = errors.New("kvstore: malformed command")
 	// ErrUnknownCommand: the command is of a newer version of this program. This member must stop
 	// and be upgraded. If it skipped the command, its state would differ from that of others.
-	ErrUnknownCommand = errors.New("kvstore: the command is of a newer version of this program")
+	ErrUnknownCommand = errors.New("kvstore: the command requires a newer version of raftexample")
 )
 
 // Op is the kind of a Command.
@@ -132,7 +132,7 @@ func (c Command) Encode() ([]byte, error) {
 	case c.Op != OpPut && c.Op != OpDelete:
 		return nil, fmt.Errorf("kvstore: encode: unknown %v", c.Op)
 	case c.Op == OpDelete && len(c.Value) > 0:
-		return nil, errors.New("kvstore: encode: a delete has no value")
+		return nil, errors.New("kvstore: encode: a delete command must not have a value")
 	}
 	const overhead = 2 + 2*binary.MaxVarintLen64 + 5*(1+binary.MaxVarintLen64) + maxConditionSize
 	b := make([]byte, 0, overhead+len(c.Key)+len(c.Value)+len(c.Idempotency))

@@ -54,7 +54,7 @@ func holds(c Condition, revision uint64) bool {
 	case IfRevision:
 		return revision != 0 && revision == c.Revision
 	default:
-		panic(fmt.Sprintf("kvstore: condition %d", c.Kind))
+		panic(fmt.Sprintf("kvstore: unknown condition kind %d", c.Kind))
 	}
 }
 

@@ -29,7 +29,8 @@ func EncodeMembers(id RequestID, members ...Member) ([]byte, error) {
 	b := appendID([]byte{membersVersion}, id)
 	for _, m := range members {
 		if m.ID == 0 || m.URL == "" || len(m.URL) > MaxURLSize {
-			return nil, fmt.Errorf("kvstore: member %d with an address of %d bytes, not 1 to %d", m.ID, len(m.URL), MaxURLSize)
+			return nil, fmt.Errorf("kvstore: invalid member %d with a URL of %d bytes: the id must not be 0, "+
+				"and the URL must have 1 to %d bytes", m.ID, len(m.URL), MaxURLSize)
 		}
 		b = appendBytes(binary.AppendUvarint(b, m.ID), []byte(m.URL))
 	}
@@ -43,7 +44,7 @@ func DecodeMembers(context []byte) (RequestID, []Member, error) {
 		return RequestID{}, nil, nil
 	}
 	if context[0] > membersVersion {
-		return RequestID{}, nil, fmt.Errorf("%w: members of version %d", ErrUnknownCommand, context[0])
+		return RequestID{}, nil, fmt.Errorf("%w: the member list has format version %d", ErrUnknownCommand, context[0])
 	}
 	d := decoder{data: context[1:]}
 	id := d.id()

@@ -69,13 +69,13 @@ func (r reply) encode() []byte {
 func decodeReply(b []byte) (reply, error) {
 	const head = 2 + len(digest{})
 	if len(b) < head || b[0] != replyVersion || outcome(b[1]) > outcomeCondition {
-		return reply{}, fmt.Errorf("kvstore: a reply of %d bytes is damaged or of another version", len(b))
+		return reply{}, fmt.Errorf("kvstore: a stored idempotency record of %d bytes is corrupt, or has an unknown format version", len(b))
 	}
 	r := reply{request: digest(b[2:head]), outcome: outcome(b[1])}
 	d := decoder{data: b[head:]}
 	r.index, r.revision = d.number(), d.number()
 	if d.bad || len(d.data) > 0 {
-		return reply{}, errors.New("kvstore: a reply is damaged")
+		return reply{}, errors.New("kvstore: a stored idempotency record is corrupt")
 	}
 	return r, nil
 }
@@ -207,7 +207,7 @@ func (r *replies) forget() error {
 		queue = &r.addedKeys
 	}
 	if len(*queue) == 0 {
-		return fmt.Errorf("kvstore: the count of replies is %d, but there are none", r.count)
+		return fmt.Errorf("kvstore: the stored count of idempotency records is %d, but no records were found", r.count)
 	}
 	first := (*queue)[0]
 	*queue = (*queue)[1:]
@@ -230,7 +230,7 @@ func (r *replies) loadStoredKeys() error {
 			return false, nil
 		}
 		if len(key) != 1+8 {
-			return false, fmt.Errorf("kvstore: the place of a reply has %d bytes", len(key))
+			return false, fmt.Errorf("kvstore: an index key of the idempotency records has an invalid length of %d bytes", len(key))
 		}
 		r.storedKeys = append(r.storedKeys, ordered{binary.BigEndian.Uint64(key[1:]), string(bytes.Clone(value))})
 		return true, nil
@@ -258,12 +258,12 @@ func (r *replies) load() error {
 
 func decodeCount(b []byte) (count, oldestIndex uint64, err error) {
 	if len(b) == 0 || b[0] != countVersion {
-		return 0, 0, errors.New("kvstore: the count of replies is damaged or of another version")
+		return 0, 0, errors.New("kvstore: the stored count of idempotency records is corrupt, or has an unknown format version")
 	}
 	d := decoder{data: b[1:]}
 	count, oldestIndex = d.number(), d.number()
 	if d.bad || len(d.data) > 0 {
-		return 0, 0, errors.New("kvstore: the count of replies is damaged")
+		return 0, 0, errors.New("kvstore: the stored count of idempotency records is corrupt")
 	}
 	return count, oldestIndex, nil
 }

@@ -186,7 +186,7 @@ func (s *Store) ReceiveSnapshot(meta *raftpb.SnapshotMetadata, src io.Reader) er
 	in := snapshotStream{src: src, set: staging.Set}
 	got, err := in.header(false)
 	if err == nil && !proto.Equal(got, meta) {
-		err = badSnapshot("it is that of %v, but %v was announced", got, meta)
+		err = badSnapshot("the snapshot stream has metadata %v, but the Raft message announced %v", got, meta)
 	}
 	if err == nil {
 		err = in.body()
@@ -218,21 +218,22 @@ func (in *snapshotStream) header(backup bool) (*raftpb.SnapshotMetadata, error) 
 		return nil, err
 	}
 	if kind != frameHeader {
-		return nil, badSnapshot("it begins with a frame of kind %q", kind)
+		return nil, badSnapshot("the snapshot begins with a frame of kind %q instead of a header", kind)
 	}
 	return decodeHeader(payload)
 }
 
 func decodeHeader(payload []byte) (*raftpb.SnapshotMetadata, error) {
 	if len(payload) == 0 || payload[0] < snapshotVersion {
-		return nil, badSnapshot("it has no version")
+		return nil, badSnapshot("the snapshot header has no valid format version")
 	}
 	if payload[0] > repliesVersion {
-		return nil, badSnapshot("it has version %d, and this program reads up to %d: use a newer one", payload[0], repliesVersion)
+		return nil, badSnapshot("the snapshot has format version %d, but this binary supports only up to %d: "+
+			"use a newer one", payload[0], repliesVersion)
 	}
 	meta := &raftpb.SnapshotMetadata{}
 	if err := proto.Unmarshal(payload[1:], meta); err != nil {
-		return nil, badSnapshot("its header: %w", err)
+		return nil, badSnapshot("cannot decode the snapshot header: %w", err)
 	}
 	return meta, nil
 }
@@ -246,7 +247,7 @@ func (in *snapshotStream) body() error {
 		case kind == frameEnd:
 			return in.end(payload)
 		case kind != frameRecords:
-			return badSnapshot("a frame of kind %q where records belong", kind)
+			return badSnapshot("expected a frame of records, but found a frame of kind %q", kind)
 		}
 		if err := in.store(payload); err != nil {
 			return err
@@ -267,7 +268,7 @@ func (in *snapshotStream) frame() (kind byte, payload []byte, err error) {
 	kind = head[0]
 	size := binary.LittleEndian.Uint32(head[1:])
 	if size > maxFrame {
-		return 0, nil, badSnapshot("a frame of %d bytes", size)
+		return 0, nil, badSnapshot("a frame of %d bytes exceeds the size limit", size)
 	}
 	if uint32(cap(in.buf)) < size {
 		in.buf = make([]byte, size)
@@ -285,7 +286,7 @@ func (in *snapshotStream) frame() (kind byte, payload []byte, err error) {
 func (in *snapshotStream) read(p []byte) error {
 	_, err := io.ReadFull(in.src, p)
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
-		return badSnapshot("it ends early: %w", io.ErrUnexpectedEOF)
+		return badSnapshot("the snapshot is truncated: %w", io.ErrUnexpectedEOF)
 	}
 	if err != nil {
 		return fmt.Errorf("kvstore: read snapshot: %w", err)
@@ -298,7 +299,7 @@ func (in *snapshotStream) store(payload []byte) error {
 	for d.more() {
 		key, value := d.bytes(), d.bytes()
 		if d.bad {
-			return badSnapshot("a record is cut short")
+			return badSnapshot("a snapshot record is truncated")
 		}
 		if err := checkRecord(key, value); err != nil {
 			return err
@@ -330,7 +331,7 @@ func checkRecord(key, value []byte) (err error) {
 	case kind == kindReplyCount && rest == 0:
 		_, _, err = decodeCount(value)
 	default:
-		return badSnapshot("a key of %d bytes with a value of %d bytes", len(key), len(value))
+		return badSnapshot("invalid record: a key of %d bytes with a value of %d bytes", len(key), len(value))
 	}
 	if err != nil {
 		return badSnapshot("%w", err)
@@ -342,13 +343,13 @@ func checkRecord(key, value []byte) (err error) {
 func (in *snapshotStream) end(payload []byte) error {
 	d := decoder{data: payload}
 	if records := d.number(); d.bad || records != in.records {
-		return badSnapshot("it has %d records, not %d", in.records, records)
+		return badSnapshot("the snapshot has %d records, but its end marker says %d", in.records, records)
 	}
 	switch _, err := io.ReadFull(in.src, make([]byte, 1)); {
 	case err == io.EOF:
 		return nil
 	case err == nil:
-		return badSnapshot("it continues after its end")
+		return badSnapshot("unexpected data after the end of the snapshot")
 	default:
 		return fmt.Errorf("kvstore: read snapshot: %w", err)
 	}

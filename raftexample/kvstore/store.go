@@ -129,11 +129,11 @@ func encodeValue(revision uint64, data []byte) []byte {
 
 func decodeValue(record []byte) (Value, error) {
 	if len(record) == 0 || record[0] != valueVersion {
-		return Value{}, fmt.Errorf("kvstore: value of %d bytes is not of version %d", len(record), valueVersion)
+		return Value{}, fmt.Errorf("kvstore: stored value of %d bytes does not have format version %d", len(record), valueVersion)
 	}
 	revision, n := binary.Uvarint(record[1:])
 	if n <= 0 {
-		return Value{}, fmt.Errorf("kvstore: value of %d bytes has no revision", len(record))
+		return Value{}, fmt.Errorf("kvstore: stored value of %d bytes has no revision", len(record))
 	}
 	return Value{Data: record[1+n:], Revision: revision}, nil
 }
@@ -148,7 +148,7 @@ func (s *Store) readMembers() (conf *raftpb.ConfState, urls map[uint64]string, e
 	urls = make(map[uint64]string)
 	err = view.Scan([]byte{kindMember}, []byte{kindMember + 1}, func(key, value []byte) (bool, error) {
 		if len(key) != 1+8 {
-			return false, fmt.Errorf("kvstore: the key of a member has %d bytes", len(key))
+			return false, fmt.Errorf("kvstore: the key of a stored member record has an invalid length of %d bytes", len(key))
 		}
 		urls[binary.BigEndian.Uint64(key[1:])] = string(value)
 		return true, nil

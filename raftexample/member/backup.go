@@ -71,7 +71,7 @@ func openStore(dir string, me identity) (*storage.Store, error) {
 // of a new cluster. dir must be empty. If Restore returns an error, do not use dir.
 func Restore(dir, cluster string, only raftnode.Member, backup io.Reader) (_ kvstore.Backup, err error) {
 	if only.ID == 0 || cluster == "" {
-		return kvstore.Backup{}, usagef("the member needs an id, and the cluster a name")
+		return kvstore.Backup{}, usagef("a restore requires a member id and a cluster name")
 	}
 	if err := raftnode.CheckPeerURL(only.URL); err != nil {
 		return kvstore.Backup{}, usagef("member %d: %w", only.ID, err)
@@ -84,7 +84,8 @@ func Restore(dir, cluster string, only raftnode.Member, backup io.Reader) (_ kvs
 		return kvstore.Backup{}, fmt.Errorf("restore: %w", err)
 	}
 	if former == cluster {
-		return kvstore.Backup{}, usagef("the backup is of a cluster with the name %q: give the new one another name, so that members that are left of the old one cannot take it for theirs",
+		return kvstore.Backup{}, usagef("the backup is from a cluster named %q: give the new one another name, "+
+			"so that remaining members of the old cluster cannot connect to it",
 			cluster)
 	}
 	me := identity{Format: identityFormat, ID: only.ID, Cluster: cluster, Stored: true, Life: newLife()}

@@ -45,9 +45,9 @@ const (
 
 func newLife() string { return rand.Text() }
 
-var errOtherLife = errors.New("this member is known with another data directory")
+var errOtherLife = errors.New("this member's id is already registered with a different data directory")
 
-var errOtherCluster = errors.New("the cluster has another name")
+var errOtherCluster = errors.New("the peer has a different cluster name")
 
 // welcome is the answer to a member that introduces itself.
 type welcome struct {
@@ -96,7 +96,7 @@ func (m *Member) awaitAdmission(ctx context.Context) error {
 	for {
 		answers := m.introduce(ctx, in.others)
 		if ctx.Err() != nil {
-			return fmt.Errorf("this member has not begun, members %v were not heard from: %w", in.silent, ctx.Err())
+			return fmt.Errorf("startup was interrupted while waiting for a response from members %v: %w", in.silent, ctx.Err())
 		}
 		if err := m.welcomed(&in, answers); err != nil {
 			return err
@@ -122,7 +122,7 @@ func (m *Member) awaitAdmission(ctx context.Context) error {
 func (m *Member) logWaiting(in *introduction) {
 	switch {
 	case errors.Is(in.why, errOtherCluster):
-		m.log.Warn("waiting for members whose cluster has another name: start this one with theirs, by --cluster-name",
+		m.log.Warn("waiting for members that have a different cluster name: restart this member with their name in --cluster-name",
 			"cluster-name", m.cfg.ClusterName, "missing", in.silent, "why", in.why)
 	case len(in.silent) > 0:
 		m.log.Info("waiting until most of the other members know this new one", "missing", in.silent, "why", in.why)
@@ -152,9 +152,9 @@ func (in *introduction) done(joined bool) bool {
 // missing describes what the member waits for.
 func (in *introduction) missing() string {
 	if len(in.silent) == 0 {
-		return "this member joins, and waits for a running member to send the list of members"
+		return "this member is joining the cluster, and is waiting for a running member to send the list of members"
 	}
-	return fmt.Sprintf("this member is new, and waits until most of the others know it: members %v do not", in.silent)
+	return fmt.Sprintf("this member is new, and is waiting for a majority of the others to register it: members %v have not yet", in.silent)
 }
 
 // welcomed records the answers to an introduction. It returns an error if this member must not start.
@@ -164,7 +164,8 @@ func (m *Member) welcomed(in *introduction, answers []introduced) error {
 	for _, a := range answers {
 		switch {
 		case errors.Is(a.err, errOtherLife):
-			return usagef("cluster %q knows member %d with other data than those in %s, and may rely on those other data: restore them, or replace this member by a new one with another id and an empty data directory",
+			return usagef("cluster %q has registered member %d with other data than the files in %s, "+
+				"and may rely on the original files: restore them, or replace this member by a new one with another id and an empty data directory",
 				m.cfg.ClusterName, m.cfg.ID, m.cfg.Dir)
 		case a.err != nil:
 			in.silent = append(in.silent, a.to)
@@ -173,7 +174,7 @@ func (m *Member) welcomed(in *introduction, answers []introduced) error {
 			}
 			continue
 		case !me.Joined && len(a.Founders) > 0 && !slices.Contains(a.Founders, m.cfg.ID):
-			return usagef("cluster %q exists, and has begun without member %d: start it with --join", m.cfg.ClusterName, m.cfg.ID)
+			return usagef("cluster %q exists, and was bootstrapped without member %d: start it with --join", m.cfg.ClusterName, m.cfg.ID)
 		}
 		in.knownByCount++
 		in.hasMemberList = in.hasMemberList || len(a.Members) > 0
@@ -239,9 +240,10 @@ func (m *Member) greet(ctx context.Context, knownTo map[uint64]bool) {
 			knownTo[a.to] = true
 		case errors.Is(a.err, errOtherLife):
 			knownTo[a.to] = true
-			m.log.Error("another member knows this one with other data, and will not let it start again if it loses its present data", "to", a.to)
+			m.log.Error("a peer has registered this member's id with other data (a different data directory), "+
+				"and will not let this member restart if it loses its current data", "to", a.to)
 		default:
-			m.log.Debug("not introduced", "to", a.to, "err", a.err)
+			m.log.Debug("failed to register this member with a peer", "to", a.to, "err", a.err)
 		}
 	}
 }
@@ -276,7 +278,7 @@ func (m *Member) serveLives(w http.ResponseWriter, r *http.Request) {
 	id, err := strconv.ParseUint(r.URL.Query().Get("member"), 10, 64)
 	life := r.URL.Query().Get("life")
 	if err != nil || id == 0 || life == "" || len(life) > maxLife {
-		http.Error(w, "the query must have the id of a member, and its life: the random number of its data directory", http.StatusBadRequest)
+		http.Error(w, "the query needs the parameters member (a member id) and life (the random id of that member's data directory)", http.StatusBadRequest)
 		return
 	}
 	if m.security.peers != nil {
@@ -286,7 +288,7 @@ func (m *Member) serveLives(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if err := m.record.note(id, life); err != nil {
-		m.log.Warn("a member that introduced itself was refused", "id", id, "why", err)
+		m.log.Warn("refused to register another member's data directory", "id", id, "why", err)
 		status := http.StatusServiceUnavailable
 		if errors.Is(err, errOtherLife) {
 			status = http.StatusConflict

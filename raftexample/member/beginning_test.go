@@ -67,7 +67,7 @@ func TestStartWaitsForMajority(t *testing.T) {
 		for range 2 {
 			r := <-results
 			require.ErrorIs(t, r.err, context.DeadlineExceeded)
-			if strings.Contains(r.err.Error(), "members [3] were not heard from") {
+			if strings.Contains(r.err.Error(), "waiting for a response from members [3]") {
 				heard++
 			}
 		}
@@ -127,7 +127,7 @@ func TestStartTellsClientsWhyItWaits(t *testing.T) {
 			body, err := io.ReadAll(resp.Body)
 			require.NoError(t, errors.Join(err, resp.Body.Close()))
 			require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode)
-			return strings.Contains(string(body), "[2] do not")
+			return strings.Contains(string(body), "[2] have not")
 		}, path)
 	}
 	stop()
@@ -145,7 +145,7 @@ func TestStartWithOtherClusterName(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- must.Fail(member.Start(ctx, wrong)) }()
-		for _, says := range []string{"level=WARN", "--cluster-name", "this member is of cluster"} {
+		for _, says := range []string{"level=WARN", "--cluster-name", "this member belongs to cluster"} {
 			c.eventually(func() bool { return strings.Contains(log.String(), says) }, says)
 		}
 		stop()

@@ -21,11 +21,11 @@ import (
 )
 
 // ErrUsage: the Config is invalid, or does not fit the data directory. The message says what to do.
-var ErrUsage = errors.New("wrong use")
+var ErrUsage = errors.New("invalid configuration or data directory")
 
 // ErrFile: a file with a certificate, key or token is invalid. The error also matches ErrUsage,
 // but a later attempt may succeed, because the file may be replaced.
-var ErrFile = errors.New("the file cannot be used")
+var ErrFile = errors.New("cannot use a certificate, key or token file")
 
 func usagef(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", ErrUsage, fmt.Errorf(format, args...))
@@ -109,7 +109,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	switch {
 	case c.ID == 0:
-		return c, usagef("the id of a member is a number from 1 on")
+		return c, usagef("a member id must be a positive integer")
 	case c.Dir == "":
 		return c, usagef("no data directory is given")
 	case c.ClientAddr == "" && c.ClientListener == nil:
@@ -134,10 +134,11 @@ func (c Config) withDefaults() (Config, error) {
 	c.RequestTimeout = cmp.Or(c.RequestTimeout, 5*time.Second)
 	c.DrainTimeout = cmp.Or(c.DrainTimeout, 3*time.Second)
 	if c.TickInterval < 0 || c.RequestTimeout < 0 || c.DrainTimeout < 0 || c.RemovalGrace < 0 {
-		return c, usagef("a duration is negative")
+		return c, usagef("TickInterval, RequestTimeout, DrainTimeout and RemovalGrace must not be negative")
 	}
 	if c.TickInterval < minTick {
-		return c, usagef("a tick of %v is too short: at least %v, and longer than a round trip between members", c.TickInterval, minTick)
+		return c, usagef("a tick of %v is too short: it must be at least %v, "+
+			"and longer than a round trip between members", c.TickInterval, minTick)
 	}
 	if c.DialContext == nil {
 		c.DialContext = (&net.Dialer{Timeout: dialTimeout}).DialContext
@@ -155,13 +156,13 @@ func (c *Config) checkCluster() error {
 	if len(c.Cluster) == 0 {
 		return usagef("the members of the cluster are not given")
 	}
-	scheme, why := "http", "without TLS between peers: for TLS, give --peer-cert, --peer-key and --peer-ca (see raftexample certs)"
+	scheme, why := "http", "when TLS between peers is off: for TLS, give --peer-cert, --peer-key and --peer-ca (see raftexample certs)"
 	if c.TLS.Enabled() {
-		scheme, why = "https", "with --peer-cert, --peer-key and --peer-ca"
+		scheme, why = "https", "when --peer-cert, --peer-key and --peer-ca are set"
 	}
 	for i, m := range c.Cluster {
 		if m.ID == 0 {
-			return usagef("the id of a member is a number from 1 on")
+			return usagef("a member id must be a positive integer")
 		}
 		if err := c.checkPeerURL(m); err != nil {
 			return usagef("member %d: %w", m.ID, err)
@@ -171,15 +172,15 @@ func (c *Config) checkCluster() error {
 		}
 		for _, other := range c.Cluster[:i] {
 			if other.ID == m.ID || other.URL == m.URL {
-				return usagef("the cluster names member %d or %s twice", m.ID, m.URL)
+				return usagef("--cluster lists member %d or URL %s twice", m.ID, m.URL)
 			}
 		}
 	}
 	if c.self().ID == 0 {
-		return usagef("member %d is not in the cluster given: its own URL must be there too", c.ID)
+		return usagef("member %d is not in the cluster list: --cluster must include this member's own id and URL", c.ID)
 	}
 	if c.Join && len(c.Cluster) == 1 {
-		return usagef("to join a cluster, name at least one of its members beside this one")
+		return usagef("to join a cluster, list at least one other member in --cluster")
 	}
 	return nil
 }
@@ -193,10 +194,10 @@ func (c *Config) checkPeerURL(m raftnode.Member) error {
 	case c.hasData():
 		// Only warn: earlier versions accepted such a URL, and it does no harm in a cluster of one
 		// member.
-		c.Logger.Warn("others cannot reach a member at its URL", "member", m.ID, "why", err)
+		c.Logger.Warn("a member's peer URL is not reachable from other servers", "member", m.ID, "why", err)
 		return nil
 	}
-	return fmt.Errorf("%w; --listen-peer says where this machine listens", err)
+	return fmt.Errorf("%w; use --listen-peer to set the listen address", err)
 }
 
 // hasData reports whether the data directory already has a database.

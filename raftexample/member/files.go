@@ -29,7 +29,7 @@ func (m *Member) limitFiles(allowed uint64) {
 	m.peerConns = min(maxPeerConns, max(all/8, leastConns))
 	left := all - ownFiles - m.peerConns - min(mostTables, all/4)
 	if conns := max(left, leastConns); conns < m.cfg.MaxConns {
-		m.log.Warn("this process may open few files: fewer clients can connect. Raise the limit, as with ulimit -n, or LimitNOFILE in a unit",
+		m.log.Warn("the open file limit is low, so fewer clients can connect: raise it with ulimit -n, or with LimitNOFILE in the systemd unit",
 			"files", allowed, "connections", conns, "instead of", m.cfg.MaxConns)
 		m.cfg.MaxConns = conns
 	}

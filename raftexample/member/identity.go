@@ -61,24 +61,28 @@ func claim(dir string, id uint64, cluster string, join bool) (identity, error) {
 	case readErr != nil:
 		return me, readErr
 	case isNew && stored:
-		return me, usagef("%s holds a database, and %s, which says whose it is, is missing: restore it, or replace this member by a new one with another id and an empty data directory",
+		return me, usagef("%s holds a database, but the member's identity file %s is missing: restore that file, "+
+			"or replace this member by a new one with another id and an empty data directory",
 			dir, identityFile)
 	case isNew:
 		me = identity{Format: identityFormat, ID: id, Cluster: cluster, Life: newLife()}
 	case err != nil:
 		return me, err
 	case me.Format != identityFormat:
-		return me, usagef("%s has format %d, and this program knows %d: use the program that wrote it",
+		return me, usagef("data directory %s has format %d, but this binary supports format %d: use the version that wrote it",
 			dir, me.Format, identityFormat)
 	case me.ID != id || me.Cluster != cluster:
-		return me, usagef("%s belongs to member %d of cluster %q: start it as that, or choose another data directory for member %d of %q",
+		return me, usagef("%s belongs to member %d of cluster %q: start with that id and cluster name, "+
+			"or choose another data directory for member %d of %q",
 			dir, me.ID, me.Cluster, id, cluster)
 	case me.Removed:
-		return me, fmt.Errorf("%w: member %d, whose data are in %s; to add a member, choose an id that was never used and an empty data directory",
+		return me, fmt.Errorf("%w: member %d, whose data is in %s; to add a member, "+
+			"choose an id that was never used and an empty data directory",
 			raftnode.ErrRemoved, id, dir)
 	}
 	if me.Stored && !stored {
-		return me, usagef("the database of member %d in %s is gone, and with it what the others rely on: restore it, or replace this member by a new one with another id and an empty data directory",
+		return me, usagef("the database of member %d in %s is gone, but the other members rely on its contents: restore it, "+
+			"or replace this member by a new one with another id and an empty data directory",
 			id, dir)
 	}
 	if !isNew && me.Life != "" && (me.Joined || !join) {
@@ -114,7 +118,8 @@ func readIdentity(dir string) (identity, error) {
 		return identity{Format: version.Format}, nil // the caller refuses a later format
 	}
 	if me, err = decodeIdentity(data); err != nil {
-		return me, usagef("%s is damaged (%w): restore it, or replace this member by a new one with another id and an empty data directory", path, err)
+		return me, usagef("%s is corrupt (%w): restore it, "+
+			"or replace this member by a new one with another id and an empty data directory", path, err)
 	}
 	return me, nil
 }
@@ -142,14 +147,14 @@ func decodeIdentity(data []byte) (identity, error) {
 		return identity{}, err
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return identity{}, errors.New("it continues after its end")
+		return identity{}, errors.New("unexpected trailing data in the identity file")
 	}
 	if me.Checksum == "" {
 		return me, nil
 	}
 	whole, err := me.encode()
 	if err == nil && !bytes.Equal(data, whole) {
-		err = errors.New("its checksum is wrong")
+		err = errors.New("checksum mismatch in the identity file")
 	}
 	me.Checksum = ""
 	return me, err

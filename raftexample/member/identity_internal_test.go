@@ -51,8 +51,8 @@ func TestIdentityFileOfOldVersion(t *testing.T) {
 		{"without a checksum", `{"format":1,"id":3,"cluster":"c","joined":true,"removed":false,"stored":false}` + "\n",
 			identity{Format: 1, ID: 3, Cluster: "c", Joined: true}, ""},
 		{"with an unknown field", `{"format":1,"id":3,"cluster":"c","joined":true,"semoved":true,"stored":false}` + "\n",
-			identity{}, "damaged"},
-		{"with extra data", `{"format":1,"id":3,"cluster":"c"} {}` + "\n", identity{}, "damaged"},
+			identity{}, "corrupt"},
+		{"with extra data", `{"format":1,"id":3,"cluster":"c"} {}` + "\n", identity{}, "corrupt"},
 		{"of a later version", `{"format":2,"id":3,"cluster":"c","region":"x"}` + "\n", identity{}, "format 2"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

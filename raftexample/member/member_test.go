@@ -272,11 +272,11 @@ func TestConfigMisuse(t *testing.T) {
 		edit func(*member.Config)
 		says string
 	}{
-		{"no id", func(c *member.Config) { c.ID = 0 }, "from 1 on"},
+		{"no id", func(c *member.Config) { c.ID = 0 }, "positive integer"},
 		{"no directory", func(c *member.Config) { c.Dir = "" }, "data directory"},
 		{"no address", func(c *member.Config) { c.ClientAddr = "" }, "address for clients"},
 		{"no cluster", func(c *member.Config) { c.Cluster = nil }, "not given"},
-		{"member 0", func(c *member.Config) { c.Cluster = []raftnode.Member{{URL: "http://h:1"}} }, "from 1 on"},
+		{"member 0", func(c *member.Config) { c.Cluster = []raftnode.Member{{URL: "http://h:1"}} }, "positive integer"},
 		{"a cluster without this member", func(c *member.Config) { c.ID = 3 }, "member 3 is not in the cluster"},
 		{"a member twice", func(c *member.Config) { c.Cluster = append(two[:2:2], one...) }, "twice"},
 		{"an invalid URL", func(c *member.Config) { c.Cluster = []raftnode.Member{{ID: 1, URL: "h:1"}} }, "peer URL"},

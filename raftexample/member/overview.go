@@ -215,7 +215,7 @@ func (c *peerClient) report(ctx context.Context, id uint64, peerURL string) (*ht
 		return nil, err
 	}
 	if report.Status.ID != id {
-		return nil, fmt.Errorf("%s is that of member %d", peerURL, report.Status.ID)
+		return nil, fmt.Errorf("peer URL %s is that of member %d, not of the expected member", peerURL, report.Status.ID)
 	}
 	return report, nil
 }

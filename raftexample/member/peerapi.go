@@ -57,11 +57,11 @@ func (m *Member) peerHandler() http.Handler {
 func (m *Member) fromCluster(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "" {
-			httpapi.Forbid(w, errors.New("this is for members, and no member is a browser"))
+			httpapi.Forbid(w, errors.New("the peer API does not accept requests from browsers"))
 			return
 		}
 		if r.Header.Get(clusterHeader) != strconv.FormatUint(m.clusterID, 16) {
-			http.Error(w, fmt.Sprintf("this member is of cluster %q", m.cfg.ClusterName), http.StatusPreconditionFailed)
+			http.Error(w, fmt.Sprintf("this member belongs to cluster %q", m.cfg.ClusterName), http.StatusPreconditionFailed)
 			return
 		}
 		next.ServeHTTP(w, r)
@@ -93,7 +93,7 @@ func (m *Member) serveMembership(w http.ResponseWriter, r *http.Request) {
 func (m *Member) answer(w http.ResponseWriter, r *http.Request, body any) {
 	w.Header().Set("Content-Type", "application/json")
 	if err := json.NewEncoder(w).Encode(body); err != nil {
-		m.log.Debug("answer not delivered", "path", r.URL.Path, "err", err)
+		m.log.Debug("failed to send a response to a peer", "path", r.URL.Path, "err", err)
 	}
 }
 
@@ -149,7 +149,7 @@ func (c *peerClient) askJSON(ctx context.Context, method, target string, into an
 	defer cancel()
 	status, data, err := c.do(ctx, method, target, "")
 	if err == nil && status != http.StatusOK {
-		err = fmt.Errorf("%s answers %d: %s", target, status, bytes.TrimSpace(data))
+		err = fmt.Errorf("%s responded with status %d: %s", target, status, bytes.TrimSpace(data))
 	}
 	if err != nil {
 		return status, err
@@ -182,7 +182,7 @@ func (c *peerClient) membership(ctx context.Context, peerURL string, id uint64) 
 		return nil, err
 	}
 	if len(members) == 0 {
-		return nil, fmt.Errorf("%s knows no members", peerURL)
+		return nil, fmt.Errorf("peer %s returned an empty member list", peerURL)
 	}
 	return members, nil
 }
@@ -202,7 +202,7 @@ func (c *peerClient) anyMembership(ctx context.Context, peers []raftnode.Member,
 			answers <- answer{members, err}
 		}()
 	}
-	err := errors.New("no peer is known")
+	err := errors.New("no peer is known to ask for the member list")
 	for range peers {
 		a := <-answers
 		if a.err == nil || errors.Is(a.err, raftnode.ErrRemoved) {
@@ -234,7 +234,7 @@ func (c *peerClient) forward(ctx context.Context, leaderURL, method, path, body 
 	}
 	var refusal httpapi.ErrorBody
 	if err := json.Unmarshal(data, &refusal); err != nil {
-		return fmt.Errorf("%w: the leader answers %d: %s", raftnode.ErrUnknownOutcome, status, bytes.TrimSpace(data))
+		return fmt.Errorf("%w: the leader responded with status %d: %s", raftnode.ErrUnknownOutcome, status, bytes.TrimSpace(data))
 	}
 	return &remoteError{msg: refusal.Error, kind: kindOf(refusal.Code)}
 }

@@ -24,7 +24,7 @@ type record struct {
 }
 
 // errRecordClosed: the member has stopped, and another member may already use its data directory.
-var errRecordClosed = errors.New("the member has ended")
+var errRecordClosed = errors.New("the member has stopped")
 
 // close prevents further writes to the data directory. Aborted requests may still run for a while
 // after the member has stopped. By then, another member may use the directory.
@@ -56,7 +56,7 @@ func (r *record) replace(change func(me *identity)) error {
 	next := r.me
 	change(&next)
 	if err := next.write(r.dir); err != nil {
-		return fmt.Errorf("the identity of this member cannot be written: %w", err)
+		return fmt.Errorf("cannot write this member's identity file: %w", err)
 	}
 	r.me = next
 	return nil
@@ -74,7 +74,7 @@ func (r *record) note(id uint64, life string) error {
 	case any:
 		return nil
 	case len(r.me.Lives) >= maxLives:
-		return fmt.Errorf("the data directories of %d members are known, which is the limit", maxLives)
+		return fmt.Errorf("cannot register another member's data directory: the limit of %d registered members is reached", maxLives)
 	}
 	lives := map[uint64]string{id: life}
 	maps.Copy(lives, r.me.Lives)

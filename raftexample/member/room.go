@@ -115,7 +115,7 @@ func (r *room) measureLocked(n uint64) {
 	case r.low && !was:
 		r.log.Warn("the disk is nearly full: writes that add data are refused", "left", bytes, "reserve", r.reserve)
 	case was && !r.low:
-		r.log.Info("the disk has room again", "left", bytes)
+		r.log.Info("disk space is available again", "left", bytes)
 	}
 }
 
@@ -180,9 +180,9 @@ func (r *room) admit(size int, urgent bool) bool {
 	if !urgent && ok == r.refusing {
 		r.refusing = !ok
 		if ok {
-			r.log.Info("the disk has room for what the leader sends again")
+			r.log.Info("disk space is available again: accepting data from the leader")
 		} else {
-			r.log.Error("the disk is full: this member falls behind until it has room", "left", r.freeBytes, "reserve", r.reserve)
+			r.log.Error("the disk is full: this member falls behind until disk space is freed", "left", r.freeBytes, "reserve", r.reserve)
 		}
 	}
 	return ok
@@ -248,7 +248,7 @@ func (s *shortage) err() error {
 	if full == nil {
 		return nil
 	}
-	return fmt.Errorf("%w: there is no majority without these members, whose disks are nearly full: %s; make room there",
+	return fmt.Errorf("%w: there is no majority without these members, whose disks are nearly full: %s; free disk space on them",
 		httpapi.ErrNoSpace, strings.ReplaceAll(strings.Trim(fmt.Sprint(*full), "[]"), " ", ", "))
 }
 
@@ -301,7 +301,7 @@ func (m *Member) handOverForRoom(ctx context.Context, voters []raftnode.Member, 
 		if !p.Active || !isVoter || slices.Contains(full, p.ID) {
 			continue
 		}
-		m.log.Warn("the disk is nearly full: this member hands leadership over", "to", p.ID)
+		m.log.Warn("the disk is nearly full: transferring leadership to another member", "to", p.ID)
 		if err := m.node.TransferLeader(ctx, p.ID); err != nil {
 			m.log.Warn("leadership was not handed over", "to", p.ID, "why", err)
 		}

@@ -44,7 +44,7 @@ func openSecurity(cfg *Config) (*security, error) {
 	}
 	if cfg.TokenFile != "" {
 		if s.token, err = httpapi.OpenToken(cfg.TokenFile, cfg.Logger); err != nil {
-			return nil, fileError{usagef("token of clients: %w", err)}
+			return nil, fileError{usagef("client token: %w", err)}
 		}
 	}
 	return s, nil
@@ -102,10 +102,14 @@ func (s *security) overTLS(peers, clients net.Listener) (net.Listener, net.Liste
 // Config.Insecure is set.
 func (s *security) checkReach(peers, clients net.Addr) error {
 	if s.peers == nil && !isLoopback(peers) {
-		return usagef("the address for peers, %s, can be reached by other machines, and without TLS whoever reaches it may do anything: give --peer-cert, --peer-key and --peer-ca (see raftexample certs), or --insecure if nobody else is in this network", peers)
+		return usagef("the address for peers, %s, can be reached by other servers, "+
+			"and without TLS anyone who connects has full control of the cluster: give --peer-cert, "+
+			"--peer-key and --peer-ca (see raftexample certs), or --insecure if the network is private and trusted", peers)
 	}
 	if s.clients == nil && !isLoopback(clients) {
-		return usagef("the address for clients, %s, can be reached by other machines, and without TLS what they send can be read and changed: give --client-cert and --client-key (see raftexample certs), or --insecure if nobody else is in this network", clients)
+		return usagef("the address for clients, %s, can be reached by other servers, "+
+			"and without TLS client traffic can be read and changed: give --client-cert and --client-key (see raftexample certs), "+
+			"or --insecure if the network is private and trusted", clients)
 	}
 	return nil
 }

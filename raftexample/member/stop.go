@@ -81,14 +81,14 @@ func (m *Member) drain() {
 	// from peers.
 	for _, server := range []*http.Server{m.clientServer, m.peerServer} {
 		if err := server.Shutdown(ctx); err != nil {
-			m.log.Warn("requests were cut off", "err", err)
+			m.log.Warn("graceful shutdown failed: aborting the requests still in progress", "err", err)
 		}
 	}
 }
 
 func (m *Member) markRemoved() error {
 	if err := m.record.update(func(me *identity) { me.Removed = true }); err != nil {
-		return fmt.Errorf("the removal cannot be recorded: %w", err)
+		return fmt.Errorf("cannot record this member's removal in its data directory: %w", err)
 	}
 	return nil
 }
@@ -109,7 +109,7 @@ func (m *Member) release() error {
 	for _, server := range []*http.Server{m.clientServer, m.peerServer} {
 		if server != nil {
 			if err := server.Close(); err != nil {
-				m.log.Debug("server not closed", "err", err)
+				m.log.Debug("failed to close an HTTP server", "err", err)
 			}
 		}
 	}
@@ -130,7 +130,7 @@ func (m *Member) release() error {
 		return nil
 	}
 	if err := m.storage.Close(); err != nil && m.storage.Err() == nil {
-		return fmt.Errorf("close the data: %w", err)
+		return fmt.Errorf("close storage: %w", err)
 	}
 	return nil
 }

@@ -39,7 +39,8 @@ func (s *store) Write(ctx context.Context, cmd kvstore.Command) (kvstore.Result,
 	if cmd.Op == kvstore.OpPut {
 		done, ok := s.room.take(len(cmd.Key) + len(cmd.Value))
 		if !ok {
-			return kvstore.Result{}, fmt.Errorf("%w: the disk of member %d is nearly full, and what is free is reserved (--disk-reserve): make room there", httpapi.ErrNoSpace, s.id)
+			return kvstore.Result{}, fmt.Errorf("%w: the disk of member %d is nearly full, "+
+				"and the remaining space is reserved (--disk-reserve): free disk space on that member", httpapi.ErrNoSpace, s.id)
 		}
 		defer done()
 		if err := s.shortage.err(); err != nil {

@@ -20,7 +20,8 @@ func (m *Member) checkURL(ctx context.Context) {
 		return // others cannot reach this URL; Config.checkPeerURL has already warned about it
 	}
 	if stored := find(m.node.Members(), m.cfg.ID).URL; stored != "" && stored != m.cfg.self().URL {
-		m.log.Warn("this member has another URL than in its data: if others have moved too, start all with the new URLs in --cluster, so that they find each other; then this member logs how to make the URLs known",
+		m.log.Warn("this member's URL in --cluster differs from its stored URL: if other members have moved too, "+
+			"start all members with the new URLs in --cluster; this member will then log the command that registers its new URL",
 			"stored", stored, "own", m.cfg.self().URL)
 	}
 	if _, err := m.node.WaitLeader(ctx); err != nil {
@@ -30,7 +31,7 @@ func (m *Member) checkURL(ctx context.Context) {
 	defer done()
 	notify.Every(checked.Done(), urlPause, func() {
 		if err := m.node.Barrier(checked); err != nil {
-			m.log.Debug("the URL of this member is not checked yet", "err", err)
+			m.log.Debug("cannot yet compare this member's URL with the one registered in the cluster; retrying", "err", err)
 			return
 		}
 		m.compareURL(m.node.Members())
@@ -49,7 +50,8 @@ func (m *Member) compareURL(members []raftnode.Member) {
 	if known.Role == raftnode.RoleLearner {
 		move += " --learner"
 	}
-	m.log.Warn("the other members have another URL for this member: start it with their URL, or send them the new one",
+	m.log.Warn("the cluster has a different URL registered for this member: restart the member with that URL, "+
+		"or run the logged command to register the new one",
 		"theirs", known.URL, "own", own, "command", move)
 }
 
@@ -76,7 +78,7 @@ func (m *Member) lookElsewhere() {
 			next = logged
 		}
 		if err := m.transport.UpdatePeer(p.ID, next); err != nil {
-			m.log.Debug("the other URL of a member cannot be used", "id", p.ID, "url", next, "err", err)
+			m.log.Debug("cannot switch to a peer's alternative URL", "id", p.ID, "url", next, "err", err)
 		}
 	}
 }

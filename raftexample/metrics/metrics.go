@@ -40,15 +40,15 @@ func NewTimings(reg prometheus.Registerer) (*Timings, error) {
 		fsync: histogram("disk_fsync_duration_seconds",
 			"Time to write and sync log entries and hard state, for each sync.", latencyBuckets),
 		apply: histogram("apply_duration_seconds", "Time to apply a batch of entries.", latencyBuckets),
-		entries: histogram("apply_batch_entries", "Entries that were applied together.",
+		entries: histogram("apply_batch_entries", "Number of log entries per applied batch.",
 			prometheus.ExponentialBuckets(1, 4, 8)),
 		requests: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Namespace: namespace, Name: "http_request_duration_seconds", Buckets: latencyBuckets,
-			Help: "Time from the headers of a client's request to the end of the answer.",
+			Help: "Time from the headers of a client's request to the end of the response.",
 		}, []string{"route", "method", "code"}),
 		batched: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: namespace, Name: "http_batch_operations_total",
-			Help: "Operations that came in batches, each of which is one request.",
+			Help: "Operations received in batch requests. Each batch counts as one HTTP request.",
 		}, []string{"op", "code"}),
 		closed: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: namespace, Name: "http_closed_connections_total",
@@ -110,7 +110,7 @@ type Source struct {
 func Register(reg prometheus.Registerer, source Source) error {
 	b := version.Read()
 	build := prometheus.NewGauge(prometheus.GaugeOpts{
-		Namespace: namespace, Name: "build_info", Help: "1, for what the program was built from.",
+		Namespace: namespace, Name: "build_info", Help: "Always 1. The labels give the binary's version, revision and Go version.",
 		ConstLabels: prometheus.Labels{"version": b.Version, "revision": b.Revision, "goversion": b.Go},
 	})
 	build.Set(1)
@@ -158,7 +158,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 		s.gauge("disk_usage_bytes", "Bytes of the database: log and state.", float64(bytes))
 	}
 	if bytes, err := c.source.DiskFree(); err == nil {
-		s.gauge("disk_free_bytes", "Bytes that there is room for where the database is.", float64(bytes))
+		s.gauge("disk_free_bytes", "Free disk space on the database's file system, in bytes.", float64(bytes))
 	}
 	transport := c.source.Transport()
 	for _, p := range transport.Peers {
@@ -176,7 +176,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 func (s sink) member(st raftnode.Status, stats raftnode.Stats) {
 	s.gauge("has_leader", "1 while this member knows a leader.", one(st.Leader != 0))
 	s.gauge("is_leader", "1 while this member leads.", one(st.Role == "leader"))
-	s.counter("leader_changes_seen_total", "How often this member saw another leader than before.", stats.LeaderChanges)
+	s.counter("leader_changes_seen_total", "Number of leader changes that this member has seen.", stats.LeaderChanges)
 	s.gauge("term", "The term of this member.", float64(st.Term))
 	roles := map[raftnode.Role]int{raftnode.RoleVoter: 0, raftnode.RoleLearner: 0, raftnode.RoleLeaving: 0}
 	for _, m := range st.Members {
@@ -185,17 +185,17 @@ func (s sink) member(st raftnode.Status, stats raftnode.Stats) {
 	for role, n := range roles {
 		s.gauge("members", "Members in the configuration that this member has applied.", float64(n), "role", string(role))
 	}
-	s.gauge("log_first_index", "The index of the first entry that is kept.", float64(st.FirstIndex))
-	s.gauge("log_last_index", "The index of the last entry.", float64(st.LastIndex))
+	s.gauge("log_first_index", "The index of the first entry retained in the Raft log.", float64(st.FirstIndex))
+	s.gauge("log_last_index", "The index of the last entry in the Raft log.", float64(st.LastIndex))
 	s.counter("proposals_committed_total", "The last index that this member knows to be committed.", st.Commit)
 	s.counter("proposals_applied_total", "The last index that this member has applied.", st.Applied)
-	s.gauge("proposals_pending", "Writes and changes through this member that are under way.",
+	s.gauge("proposals_pending", "Writes and membership changes submitted to this member that are still in progress.",
 		float64(stats.ProposalsPending))
-	s.counter("proposals_total", "Writes and changes that this member was asked for.", stats.Proposals)
+	s.counter("proposals_total", "Writes and membership changes submitted to this member.", stats.Proposals)
 	s.counter("proposals_failed_total",
-		"Writes and changes through this member that were not served in time, or whose outcome is unknown.",
+		"Writes and membership changes submitted to this member that were not served in time, or whose outcome is unknown.",
 		stats.ProposalsFailed)
-	s.counter("read_indexes_total", "Linearizable reads that this member was asked for.", stats.Reads)
+	s.counter("read_indexes_total", "Linearizable reads submitted to this member.", stats.Reads)
 	s.counter("read_indexes_failed_total", "Linearizable reads that this member did not serve in time.", stats.ReadsFailed)
 	for _, p := range st.Peers {
 		s.progress(p, strconv.FormatUint(p.ID, 10))
@@ -204,19 +204,20 @@ func (s sink) member(st raftnode.Status, stats raftnode.Stats) {
 
 // progress exports what a leader knows of a peer.
 func (s sink) progress(p raftnode.PeerProgress, peer string) {
-	s.gauge("peer_match_index", "The last index known to be durable at the peer. Of leaders only.",
+	s.gauge("peer_match_index", "The last index known to be durable at the peer. Reported only by the leader.",
 		float64(p.Match), "peer", peer)
 	for _, state := range []string{"probe", "replicate", "snapshot"} {
-		s.gauge("peer_state", "1 for the state in which the leader sends to the peer: probe, replicate or snapshot.",
+		s.gauge("peer_state", "1 for the peer's current replication state on the leader: probe, replicate or snapshot.",
 			one(p.State == state), "peer", peer, "state", state)
 	}
-	s.gauge("peer_active", "1 while the leader hears from the peer.", one(p.Active), "peer", peer)
-	s.gauge("peer_inflight_messages", "Appends that are sent and not acknowledged. Of leaders only.",
+	s.gauge("peer_active", "1 if the leader has recently received a message from the peer.", one(p.Active), "peer", peer)
+	s.gauge("peer_inflight_messages", "Appends that are sent and not acknowledged. Reported only by the leader.",
 		float64(p.Inflight), "peer", peer)
-	s.gauge("peer_inflight_bytes", "Bytes of appends that are sent and not acknowledged. Of leaders only.",
+	s.gauge("peer_inflight_bytes", "Bytes of appends that are sent and not acknowledged. Reported only by the leader.",
 		float64(p.InflightBytes), "peer", peer)
 	s.gauge("peer_round_trip_seconds",
-		"How long the last answer to a heartbeat took, or has been missing. Of leaders only.", p.RoundTrip, "peer", peer)
+		"Round-trip time of the last heartbeat, "+
+			"or how long its response has been outstanding. Reported only by the leader.", p.RoundTrip, "peer", peer)
 }
 
 func (s sink) peer(p rafthttp.PeerStats) {
@@ -229,18 +230,18 @@ func (s sink) peer(p rafthttp.PeerStats) {
 }
 
 func (s sink) snapshots(peer, direction string, ok, failed, bytes uint64, active bool) {
-	const help = "Snapshot transfers that have ended, by what became of them."
+	const help = "Finished snapshot transfers, by result."
 	s.counter("peer_snapshots_total", help, ok, "peer", peer, "direction", direction, "result", "ok")
 	s.counter("peer_snapshots_total", help, failed, "peer", peer, "direction", direction, "result", "failed")
-	s.counter("peer_snapshot_bytes_total", "Bytes of snapshots, in part or whole.",
+	s.counter("peer_snapshot_bytes_total", "Snapshot bytes transferred, including incomplete transfers.",
 		bytes, "peer", peer, "direction", direction)
 	s.gauge("peer_snapshots_active", "Snapshot transfers under way.", one(active), "peer", peer, "direction", direction)
 }
 
 func (s sink) stream(st rafthttp.StreamStats, labels ...string) {
-	s.gauge("peer_stream_up", "1 while the connection to the peer stands.", one(st.Active), labels...)
+	s.gauge("peer_stream_up", "1 while the connection to the peer is up.", one(st.Active), labels...)
 	s.gauge("peer_queue_messages", "Messages that wait to be written to the peer.", float64(st.QueueLength), labels...)
-	s.gauge("peer_queue_bytes", "Bytes of memory of messages that wait to be written to the peer.",
+	s.gauge("peer_queue_bytes", "Memory used by messages queued for the peer, in bytes.",
 		float64(st.QueueBytes), labels...)
 	s.counter("peer_sent_messages_total", "Messages written to the peer.", st.Sent, labels...)
 	s.counter("peer_sent_bytes_total", "Bytes of messages written to the peer.", st.SentBytes, labels...)
@@ -274,11 +275,11 @@ func (s Surroundings) Describe(chan<- *prometheus.Desc) {}
 func (s Surroundings) Collect(out chan<- prometheus.Metric) {
 	for whom, end := range s.Expiry() {
 		sink(out).gauge("certificate_expiry_timestamp_seconds",
-			"When the certificate in force, or its last authority, expires, in seconds since 1970.",
+			"When the current certificate or the last of its CA certificates expires, as Unix time in seconds.",
 			float64(end.Unix()), "for", whom)
 	}
 	if s.LogDropped != nil {
 		sink(out).counter("log_dropped_lines_total",
-			"Lines of the log that were dropped because the reader of the log was too slow. Of the whole process.", s.LogDropped())
+			"Lines of logging output that this process dropped because their reader was too slow.", s.LogDropped())
 	}
 }

@@ -203,13 +203,13 @@ func (n *Node) measureLog() (*trimmer, error) {
 	trim := &trimmer{maxEntries: n.cfg.SnapshotEntries, maxBytes: n.cfg.SnapshotBytes}
 	first, err := n.cfg.Log.FirstIndex()
 	if err != nil {
-		return nil, fmt.Errorf("measure the log: %w", err)
+		return nil, fmt.Errorf("compute the size of the Raft log: %w", err)
 	}
 	applied := n.cfg.Machine.Applied()
 	for next := first; next <= applied; {
 		entries, err := n.cfg.Log.Entries(next, applied+1, 1<<20)
 		if err != nil {
-			return nil, fmt.Errorf("measure the log: %w", err)
+			return nil, fmt.Errorf("compute the size of the Raft log: %w", err)
 		}
 		n.trim(entries, trim)
 		next += uint64(len(entries))

@@ -110,7 +110,7 @@ func (c Config) withDefaults() (Config, error) {
 	case c.Log == nil || c.Machine == nil:
 		return c, fmt.Errorf("%w: Log and Machine must be set", errConfig)
 	case c.TickInterval < 0 || c.RemovalGrace < 0:
-		return c, fmt.Errorf("%w: a duration is negative", errConfig)
+		return c, fmt.Errorf("%w: TickInterval and RemovalGrace must not be negative", errConfig)
 	}
 	c.TickInterval = cmp.Or(c.TickInterval, 100*time.Millisecond)
 	c.SnapshotEntries = cmp.Or(c.SnapshotEntries, 100_000)

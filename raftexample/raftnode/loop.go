@@ -60,7 +60,7 @@ func (n *Node) raftEnded(ctx context.Context) error {
 	if err := n.raft.Err(); err != nil {
 		return fmt.Errorf("consensus: %w", err)
 	}
-	return errors.New("consensus stopped without a request")
+	return errors.New("the Raft node stopped unexpectedly, without a request to stop")
 }
 
 // dispatch passes the parts of a Ready to the other loops. applyingIndex is the index of the last

@@ -52,7 +52,9 @@ func (n *Node) checkMajority(change *raftpb.ConfChange) error {
 	silent := n.silentOf(before)
 	_, isKnown := find(n.Members(), change.NodeId)
 	if change.Type == raftpb.ConfChangeAddNode && !isKnown && len(silent) > 0 {
-		return conflictf("member %d is new, and of the voters there are, %s are not heard from: bring them back or remove them first, or add it as a learner, start it, and make it a voter then; force=true (--force) does it all the same",
+		return conflictf("member %d is new, and cannot be added as a voter while voters %s are unreachable: "+
+			"bring them back or remove them first, or add the member as a learner, start it, and then promote it; "+
+			"force=true (--force) overrides this check",
 			change.NodeId, list(silent))
 	}
 	lost := n.silentOf(after)
@@ -65,7 +67,9 @@ func (n *Node) checkMajority(change *raftpb.ConfChange) error {
 	if 2*len(lost) < len(after) {
 		return nil
 	}
-	return conflictf("the cluster would lose its majority: its voters would be %s, and %s would not be heard from; bring members back first, and add new ones as learners, to make them voters once they have caught up; force=true (--force) does it all the same",
+	return conflictf("the cluster would lose its majority: its voters would be %s, of which %s would be unreachable; "+
+		"bring members back first, and add new ones as learners, promoting them once they have caught up; "+
+		"force=true (--force) overrides this check",
 		list(after), list(lost))
 }
 

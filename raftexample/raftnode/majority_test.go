@@ -36,22 +36,22 @@ func TestMajorityKeptByChanges(t *testing.T) {
 		says   string // the expected error; empty if the change is allowed
 	}{
 		{"a new voter, three of three voters answer", of(1, 2, 3), []uint64{2, 3}, add, ""},
-		{"a second new voter, but the first has never answered", of(1, 2, 3, 4), []uint64{2, 3}, add, "4 are not heard from"},
-		{"a new voter in a cluster of one member", of(1), nil, add, "9 would not be heard from"},
-		{"a new voter, four of five voters answer", of(1, 2, 3, 4, 5), []uint64{2, 3, 4}, add, "5 are not heard from"},
+		{"a second new voter, but the first has never answered", of(1, 2, 3, 4), []uint64{2, 3}, add, "4 are unreachable"},
+		{"a new voter in a cluster of one member", of(1), nil, add, "9 would be unreachable"},
+		{"a new voter, four of five voters answer", of(1, 2, 3, 4, 5), []uint64{2, 3, 4}, add, "5 are unreachable"},
 		{"a new learner, one voter is silent", of(1, 2, 3), []uint64{2}, setting(9, "http://h:9", true), ""},
 		{"the promotion of a learner that answers", withLearner, []uint64{2, 3}, promote, ""},
 		{"the promotion of a learner, one voter is silent", withLearner, []uint64{3}, promote, ""},
-		{"the promotion of a silent learner, one voter is silent", withLearner, nil, promote, "2, 3 would not be heard from"},
+		{"the promotion of a silent learner, one voter is silent", withLearner, nil, promote, "2, 3 would be unreachable"},
 		{"a new URL for a silent member", of(1, 2, 3), []uint64{2}, move, ""},
-		{"a new URL for a member that answers, another is silent", of(1, 2, 3), []uint64{3}, move, "2, 3 would not be heard from"},
+		{"a new URL for a member that answers, another is silent", of(1, 2, 3), []uint64{3}, move, "2, 3 would be unreachable"},
 		{"a new URL, three of three voters answer", of(1, 2, 3), []uint64{2, 3}, move, ""},
 		{"a new URL for the only voter", of(1), nil, setting(1, "http://h:9", false), ""},
-		{"the removal of a member that answers, another is silent", of(1, 2, 3), []uint64{3}, removing(3), "its voters would be 1, 2, and 2 would not be heard from"},
-		{"the demotion of a member that answers, another is silent", of(1, 2, 3), []uint64{3}, setting(3, "", true), "2 would not be heard from"},
+		{"the removal of a member that answers, another is silent", of(1, 2, 3), []uint64{3}, removing(3), "its voters would be 1, 2, of which 2 would be unreachable"},
+		{"the demotion of a member that answers, another is silent", of(1, 2, 3), []uint64{3}, setting(3, "", true), "2 would be unreachable"},
 		{"the removal of the silent member", of(1, 2, 3), []uint64{3}, removing(2), ""},
 		{"a removal, three of three voters answer", of(1, 2, 3), []uint64{2, 3}, removing(3), ""},
-		{"the removal of the leader, another member is silent", of(1, 2, 3), []uint64{3}, removing(1), "2 would not be heard from"},
+		{"the removal of the leader, another member is silent", of(1, 2, 3), []uint64{3}, removing(1), "2 would be unreachable"},
 	} {
 		benchCase(t, tt.name, func(t *testing.T, b *bench) {
 			changes := b.leading(t)
@@ -109,7 +109,7 @@ func TestMajorityNeedsAnswerOfNewVoter(t *testing.T) {
 		st.Progress[3].Match = 0
 		b.raft.status.set(st)
 		err := b.SetMember(within(t, time.Minute), 9, "http://h:9", false, Checked)
-		require.ErrorContains(t, err, "4 are not heard from")
+		require.ErrorContains(t, err, "4 are unreachable")
 		require.Empty(t, *changes)
 	})
 }
@@ -119,7 +119,7 @@ func TestMajorityNeedsConnection(t *testing.T) {
 		changes := b.leading(t)
 		b.raft.status.set(ledBy(2, 2, 3))
 		b.transport.away.set(2)
-		require.ErrorContains(t, b.RemoveMember(within(t, time.Minute), 3, Checked), "2 would not be heard from")
+		require.ErrorContains(t, b.RemoveMember(within(t, time.Minute), 3, Checked), "2 would be unreachable")
 		require.Empty(t, *changes)
 	})
 }
@@ -134,7 +134,7 @@ func TestMajorityOfConcurrentChanges(t *testing.T) {
 		url     func(id uint64) string
 		says    string
 	}{
-		{"two new voters that have never answered", false, func(id uint64) string { return fmt.Sprint("http://h:", id) }, "are not heard from"},
+		{"two new voters that have never answered", false, func(id uint64) string { return fmt.Sprint("http://h:", id) }, "are unreachable"},
 		{"two learners at one URL", true, func(uint64) string { return "http://h:9" }, "is the peer URL of member"},
 	} {
 		benchCase(t, tt.name, func(t *testing.T, b *bench) {

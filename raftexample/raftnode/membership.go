@@ -38,7 +38,7 @@ func (n *Node) oneByOne(ctx context.Context, change func() error) error {
 	case n.changing <- struct{}{}:
 		defer func() { <-n.changing }()
 	case <-ctx.Done():
-		return fmt.Errorf("%w: another change of the membership is under way: %w", ErrNotServed, ctx.Err())
+		return fmt.Errorf("%w: another membership change is under way: %w", ErrNotServed, ctx.Err())
 	case <-n.running.Done():
 		return fmt.Errorf("%w: %w", ErrNotServed, n.stopReason())
 	}
@@ -113,7 +113,7 @@ func checkURL(members []Member, id uint64, peerURL string) error {
 	scheme, _, _ := strings.Cut(peerURL, "://")
 	for _, m := range members {
 		if m.ID != id && m.URL == peerURL {
-			return conflictf("%s is the peer URL of member %d: if they swap, first give that one a URL that no member has", peerURL, m.ID)
+			return conflictf("%s is the peer URL of member %d: to swap URLs, first move that member to an unused URL", peerURL, m.ID)
 		}
 		other, err := url.Parse(m.URL)
 		if err == nil && m.URL != "" && other.Scheme != scheme {
@@ -143,7 +143,7 @@ func (n *Node) awaitCaughtUp(ctx context.Context, id uint64) error {
 			return nil
 		}
 		if !n.pause(ctx, changed) {
-			return fmt.Errorf("%w: learner %d is not promoted before it has caught up: it has %d of %d entries",
+			return fmt.Errorf("%w: learner %d cannot be promoted until it has caught up: it has %d of %d entries",
 				ErrNotServed, id, match, goal)
 		}
 	}
@@ -175,7 +175,7 @@ func (n *Node) allow(ctx context.Context, change *raftpb.ConfChange, safety Safe
 	voters := n.voters()
 	keepsVote := change.Type == raftpb.ConfChangeAddNode || change.Type == raftpb.ConfChangeUpdateNode
 	if !keepsVote && slices.Equal(voters, []uint64{change.NodeId}) {
-		return conflictf("member %d is the only voter: make another member one first", change.NodeId)
+		return conflictf("member %d is the only voter: make another member a voter first", change.NodeId)
 	}
 	if safety == Checked {
 		if err := n.requireMajority(ctx, change); err != nil {
@@ -206,7 +206,7 @@ func (n *Node) voters() (ids []uint64) {
 
 // errChangePending: an earlier change had to be applied first. The caller must check its own change
 // again, against the new configuration.
-var errChangePending = errors.New("a change was under way")
+var errChangePending = errors.New("an earlier membership change was still in progress")
 
 // changeMembership proposes a change, and waits until this member has applied it. If another
 // change is pending, it waits for that change instead, and returns errChangePending.

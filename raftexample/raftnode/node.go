@@ -175,7 +175,7 @@ func (n *Node) run(node consensus, trim *trimmer) {
 }
 
 // errStopped is the cause of the context Node.running after a call of Stop.
-var errStopped = fmt.Errorf("%w: asked to", raft.ErrStopped)
+var errStopped = fmt.Errorf("%w: Stop was called", raft.ErrStopped)
 
 // Stop stops the member, and waits until its goroutines have ended. Acknowledged writes are
 // durable; others may be lost. Stop the transport before you stop this Node.

@@ -129,7 +129,7 @@ func (n *Node) stepForwarded(ctx context.Context, m *raftpb.Message) error {
 func (n *Node) stepHeld() {
 	for _, m := range n.forwarded.endHandover() {
 		if err := n.stepForwarded(n.running, m); err != nil {
-			n.log.Debug("a proposal was lost with the leadership", "from", m.From, "err", err)
+			n.log.Debug("dropped a forwarded proposal after a leadership transfer", "from", m.From, "err", err)
 		}
 	}
 }

@@ -101,7 +101,7 @@ func (n *Node) attempt(ctx context.Context, p proposal, timeoutTicks int) (kvsto
 	case o = <-ended:
 	case <-ctx.Done():
 		if waited := n.waiting.remove(p.id); waited {
-			return kvstore.Result{}, fmt.Errorf("%w: not applied here in time%s", ErrUnknownOutcome, n.withoutLeader())
+			return kvstore.Result{}, fmt.Errorf("%w: timed out waiting for this member to apply the request%s", ErrUnknownOutcome, n.withoutLeader())
 		}
 		o = <-ended
 	}
@@ -159,12 +159,12 @@ func (n *Node) checkReachable(leader uint64) error {
 	if leader == raft.None || leader == n.cfg.ID || n.transport.Connected(leader) {
 		return nil
 	}
-	return fmt.Errorf("%w: there is no connection to member %d, which leads", errOutOfReach, leader)
+	return fmt.Errorf("%w: there is no connection to member %d, the leader", errOutOfReach, leader)
 }
 
 var (
-	errOutOfReach = errors.New("the leader is out of reach")
-	errJoining    = errors.New("this member joins the cluster, and has not caught up yet: ask another one")
+	errOutOfReach = errors.New("the leader is unreachable")
+	errJoining    = errors.New("this member is joining the cluster, and has not caught up yet: ask another one")
 )
 
 // checkJoined returns an error until this member has applied a configuration that contains it.
@@ -183,7 +183,7 @@ func (n *Node) checkJoined() error {
 	case len(n.cfg.Bootstrap) == 0:
 		return errJoining
 	}
-	return fmt.Errorf("%w: the cluster has not begun yet", errOutOfReach)
+	return fmt.Errorf("%w: the cluster has not finished bootstrapping", errOutOfReach)
 }
 
 // isTemporary reports whether raft may soon accept a proposal that it dropped for this reason.
@@ -248,10 +248,10 @@ func (n *Node) barrier(ctx context.Context) error {
 	}
 	index, err := n.raft.ReadIndex(ctx)
 	if err != nil {
-		return n.readError(err, "no index for the read")
+		return n.readError(err, "cannot get a read index")
 	}
 	if err := n.waitApplied(ctx, index); err != nil {
-		return n.readError(err, fmt.Sprintf("index %d is not applied here", index))
+		return n.readError(err, fmt.Sprintf("read index %d is not applied here yet", index))
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ func (n *Node) IsMember() bool { return inConfiguration(n.cfg.Machine.ConfState(
 func (n *Node) WasRemoved(id uint64) bool {
 	removed, err := n.cfg.Machine.WasRemoved(id)
 	if err != nil {
-		n.log.Warn("removed members cannot be read", "err", err)
+		n.log.Warn("cannot read the list of removed members", "err", err)
 	}
 	return removed
 }
@@ -79,7 +79,7 @@ func (n *Node) Health() error {
 	case n.running.Err() != nil:
 		return n.stopReason()
 	case !n.IsMember():
-		return fmt.Errorf("member %d is not in the configuration it knows", n.cfg.ID)
+		return fmt.Errorf("member %d is not in its own copy of the cluster configuration", n.cfg.ID)
 	case n.leader.now().id == raft.None:
 		return errors.New("no leader is known")
 	}

@@ -10,13 +10,13 @@ import (
 
 var (
 	// errLost: the proposal was lost when the leader changed, and will never take effect.
-	errLost = fmt.Errorf("%w: lost with the leader that was to take it", ErrNotServed)
+	errLost = fmt.Errorf("%w: the proposal was lost in a leader change", ErrNotServed)
 	// errLeft: this member was removed, and the proposal will never take effect.
 	errLeft = fmt.Errorf("%w: %w", ErrNotServed, ErrRemoved)
 	// errMaybeInSnapshot: an installed snapshot may contain the proposal.
-	errMaybeInSnapshot = fmt.Errorf("%w: this member was caught up by a snapshot, which may hold it", ErrUnknownOutcome)
+	errMaybeInSnapshot = fmt.Errorf("%w: this member installed a snapshot, which may or may not include the request", ErrUnknownOutcome)
 	// errOverdue: the proposal was not applied for a long time.
-	errOverdue = errors.New("not applied for long")
+	errOverdue = errors.New("timed out waiting for the proposal to be applied")
 	// errEnded: this member has stopped.
 	errEnded = errors.New("stopped")
 )

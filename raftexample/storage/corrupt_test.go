@@ -299,7 +299,7 @@ func TestDamageOfRecords(t *testing.T) {
 		{"an applied term that is not the log's", withApplied(applied{index: 3, term: 2, gen: 1}), "applied with term 2"},
 		{"a key without a generation", func(_ *Store, b *pebble.Batch) error {
 			return b.Set([]byte{prefixState, 1}, nil, nil)
-		}, "does not belong here"},
+		}, "unexpected key"},
 	}
 	for name, key := range map[string][]byte{"the identity": keyIdentity, "the applied state": keyApplied} {
 		cases = append(cases,

@@ -9,10 +9,10 @@ var (
 	// ErrOptions: the Options are invalid. The message names the field and the reason.
 	ErrOptions = errors.New("storage: invalid options")
 	// ErrLocked: another Store, in this process or another one, has the directory open.
-	ErrLocked = errors.New("storage: the directory is in use")
+	ErrLocked = errors.New("storage: the data directory is in use")
 	// ErrWrongStore: the directory belongs to another cluster or member, or has a format that this
 	// version of the program cannot read. The error is a *WrongStoreError.
-	ErrWrongStore = errors.New("storage: the directory is not this member's")
+	ErrWrongStore = errors.New("storage: the data directory does not belong to this member")
 	// ErrCorrupt: stored data are damaged, or acknowledged data are missing. The error is a
 	// *CorruptError.
 	ErrCorrupt = errors.New("storage: corrupt")
@@ -31,7 +31,7 @@ var (
 )
 
 // remedyReplace is the advice for a member that has lost acknowledged data.
-const remedyReplace = "remove this member from the cluster, move the directory away, " +
+const remedyReplace = "remove this member from the cluster, move its data directory away, " +
 	"and add an empty member under an id that was never used"
 
 // CorruptError describes damaged data, and says what to do.

@@ -40,7 +40,7 @@ func newFailure(log *slog.Logger) *failure {
 // failure.
 func (f *failure) set(what string, cause error) error {
 	if pebble.IsCorruptionError(cause) && !errors.Is(cause, ErrCorrupt) {
-		cause = corrupt("the database", "Pebble found a damaged file", cause)
+		cause = corrupt("the database", "Pebble found a corrupt file", cause)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -157,17 +157,17 @@ func TestDamageOfOldLists(t *testing.T) {
 	for _, c := range []recordDamage{
 		{"another bit", flip(logKey(1)), "checksum"},
 		{"too short for a checksum", short(logKey(1)), "too short"},
-		{"an empty record", putPayload(logKey(1), func([]byte) []byte { return nil }), "it has no entry"},
-		{"an empty list", putList(logKey(1)), "it has no entry"},
+		{"an empty record", putPayload(logKey(1), func([]byte) []byte { return nil }), "contains no entries"},
+		{"an empty list", putList(logKey(1)), "contains no entries"},
 		{"an entry without bytes", putPayload(logKey(1), func(list []byte) []byte { return append(list, 0) }, all...), "entry 6: the log has entry 0"},
-		{"a list cut in an entry", putPayload(logKey(1), func(list []byte) []byte { return list[:len(list)-1] }, all...), "entry 3: the record is damaged"},
-		{"a list cut in an entry before the log", putPayload(logKey(1), func(list []byte) []byte { return list[:3] }, all...), "entry 3: the record is damaged"},
-		{"another mark", putPayload(logKey(1), func(list []byte) []byte { list[0] = 0xff; return list }, all...), "entry 3: the record is damaged"},
+		{"a list cut in an entry", putPayload(logKey(1), func(list []byte) []byte { return list[:len(list)-1] }, all...), "entry 3: the log record is corrupt"},
+		{"a list cut in an entry before the log", putPayload(logKey(1), func(list []byte) []byte { return list[:3] }, all...), "entry 3: the log record is corrupt"},
+		{"another mark", putPayload(logKey(1), func(list []byte) []byte { list[0] = 0xff; return list }, all...), "entry 3: the log record is corrupt"},
 		{"the list of another record", twice(remove(logKey(1)), putList(logKey(3), all...)), "entry 3: the log has entry 1"},
 		{"a list that begins with the second entry", putList(logKey(1), all[1:]...), "entry 3: the log has entry 2"},
 		{"a missing entry", putList(logKey(1), without(3)...), "entry 4: the log has entry 5"},
 		{"an entry twice", putList(logKey(1), all[0], all[1], all[2], all[2], all[3]), "entry 4: the log has entry 3"},
-		{"a term that falls", putList(logKey(1), append(all[:4:4], &raftpb.Entry{Index: 5})...), "entry 5: its term 0"},
+		{"a term that falls", putList(logKey(1), append(all[:4:4], &raftpb.Entry{Index: 5})...), "entry 5: the entry's term 0"},
 		{"only entries before the start of the log", putList(logKey(1), all[:2]...), "entry 4 is committed"},
 		{"a committed entry missing", putList(logKey(1), all[:3]...), "entry 4 is committed"},
 		{"the record missing", remove(logKey(1)), "entry 4 is committed"},
@@ -177,7 +177,7 @@ func TestDamageOfOldLists(t *testing.T) {
 		{"the first record under a later index", twice(remove(logKey(1)), putList(logKey(5), all[2:]...)), "entry 3: the log has entry 5"},
 		{"a missing first entry", twice(remove(logKey(1)), putList(logKey(4), all[3:]...)), "entry 3: the log has entry 4"},
 		{"a record before the first", putList(logKey(0), all[0]), "entry 3: the log has entry 1"},
-		{"a key that is too long", putList(append(logKey(1), 0), all...), "its key is not that of an entry"},
+		{"a key that is too long", putList(append(logKey(1), 0), all...), "key is not a valid log entry key"},
 	} {
 		t.Run(c.name, func(t *testing.T) { requireFormerDamageNoticed(t, 2, c) })
 	}

@@ -47,7 +47,7 @@ func (s *Store) openLog() error {
 // logDamage turns a raftlog.DamageError into a CorruptError. It returns other errors unchanged.
 func logDamage(err error) error {
 	if damage, ok := errors.AsType[*raftlog.DamageError](err); ok {
-		return corrupt(damage.File, "the log is damaged", err)
+		return corrupt(damage.File, "the Raft log is corrupt", err)
 	}
 	return err
 }
@@ -153,7 +153,7 @@ func (s *Store) readNumber(read func() (uint64, error)) (uint64, error) {
 // reads older ones from disk, and checks their checksums.
 func (s *Store) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	if lo > hi {
-		return nil, invalidf("entries in [%d, %d)", lo, hi)
+		return nil, invalidf("invalid range of entries [%d, %d)", lo, hi)
 	}
 	if err := s.enter(); err != nil {
 		return nil, err

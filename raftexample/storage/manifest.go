@@ -91,11 +91,11 @@ func checkManifest(fs vfs.FS, dir string) error {
 		return err
 	}
 	if !desc.Exists {
-		return corrupt(dir, "it has no MANIFEST", nil)
+		return corrupt(dir, "the database has no MANIFEST file", nil)
 	}
 	sumPath, ok := isManifest(fs, desc.ManifestFilename)
 	if !ok {
-		return corrupt(dir, fmt.Sprintf("the current MANIFEST is called %s", desc.ManifestFilename), nil)
+		return corrupt(dir, fmt.Sprintf("the current MANIFEST has the unexpected file name %s", desc.ManifestFilename), nil)
 	}
 	length, sum, err := readSum(fs, sumPath)
 	if err != nil {
@@ -103,7 +103,7 @@ func checkManifest(fs vfs.FS, dir string) error {
 	}
 	f, err := fs.Open(desc.ManifestFilename)
 	if errors.Is(err, os.ErrNotExist) {
-		return corrupt(desc.ManifestFilename, "it is missing", nil)
+		return corrupt(desc.ManifestFilename, "the file is missing", nil)
 	}
 	if err != nil {
 		return err
@@ -114,7 +114,8 @@ func checkManifest(fs vfs.FS, dir string) error {
 		return err
 	}
 	if uint64(n) < length || h.Sum32() != sum {
-		return corrupt(desc.ManifestFilename, fmt.Sprintf("%d of its first %d bytes are there, and their checksum is %08x instead of %08x",
+		return corrupt(desc.ManifestFilename, fmt.Sprintf("the file is truncated or corrupt: read %d of the expected %d bytes, "+
+			"with checksum %08x instead of %08x",
 			n, length, h.Sum32(), sum), nil)
 	}
 	return nil
@@ -123,7 +124,7 @@ func checkManifest(fs vfs.FS, dir string) error {
 func readSum(fs vfs.FS, path string) (length uint64, sum uint32, err error) {
 	if _, err := fs.Stat(path); err != nil {
 		if errors.Is(err, os.ErrNotExist) {
-			return 0, 0, corrupt(path, "it is missing", nil)
+			return 0, 0, corrupt(path, "the file is missing", nil)
 		}
 		return 0, 0, err
 	}
@@ -135,7 +136,7 @@ func readSum(fs vfs.FS, path string) (length uint64, sum uint32, err error) {
 		return 0, 0, err
 	}
 	if content == nil {
-		return 0, 0, corrupt(path, "its checksum does not match", nil)
+		return 0, 0, corrupt(path, "the file's checksum does not match", nil)
 	}
 	return binary.LittleEndian.Uint64(content), binary.LittleEndian.Uint32(content[8:]), nil
 }

@@ -174,7 +174,7 @@ func (s *Store) prepare() (watermark uint64, err error) {
 		watermark = s.sequence
 	}
 	if watermark > 0 {
-		return 0, corrupt(s.opts.path(databaseDir), "it does not exist, but this member has saved something", nil)
+		return 0, corrupt(s.opts.path(databaseDir), "the database directory does not exist, although this member has saved data before", nil)
 	}
 	return 0, s.create()
 }
@@ -288,7 +288,7 @@ func (s *Store) recover(watermark uint64) error {
 	}
 	if s.sequence < watermark {
 		return corrupt(s.opts.Dir, fmt.Sprintf("the log ends with write %d, but write %d was acknowledged: "+
-			"it is damaged, or an old backup was restored", s.sequence, watermark), nil)
+			"the log is corrupt, or an old backup was restored", s.sequence, watermark), nil)
 	}
 	if err := s.checkLog(); err != nil {
 		return err
@@ -330,7 +330,7 @@ func (s *Store) loadIdentity() (version uint64, err error) {
 // load decodes a record, which must exist. The name describes the record in error messages.
 func (s *Store) load(name string, key []byte, decode func(record []byte) error) error {
 	if err := s.look(s.db, key, decode); err != nil {
-		return corrupt(s.opts.Dir, "the record of the "+name+" is damaged or missing", cause(err))
+		return corrupt(s.opts.Dir, "the record of the "+name+" is corrupt or missing", cause(err))
 	}
 	return nil
 }
@@ -387,7 +387,7 @@ func (s *Store) dropOrphans() error {
 	for ok := iter.First(); ok && err == nil; {
 		key := iter.Key()
 		if len(key) < stateKeyPrefix {
-			err = corrupt(s.opts.Dir, fmt.Sprintf("the key %x does not belong here", key), nil)
+			err = corrupt(s.opts.Dir, fmt.Sprintf("the database contains the unexpected key %x", key), nil)
 			break
 		}
 		gen := binary.BigEndian.Uint64(key[1:])

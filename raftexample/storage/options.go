@@ -101,7 +101,7 @@ func (o Options) pebble(f *failure, cache *pebble.Cache) *pebble.Options {
 	listener := &pebble.EventListener{
 		BackgroundError: func(err error) { f.stopHere("background job of the database", err) },
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
-			f.set("read", corrupt(info.Path, "Pebble found a damaged file", info.Details))
+			f.set("read", corrupt(info.Path, "Pebble found a corrupt file", info.Details))
 		},
 	}
 	options := &pebble.Options{

@@ -28,7 +28,7 @@ func openRecord(key, value []byte) (first uint64, entries []*raftpb.Entry, err e
 		return 0, nil, err
 	}
 	if len(key) != 1+8 {
-		return 0, nil, errors.New("its key is not that of an entry")
+		return 0, nil, errors.New("the record's key is not a valid log entry key")
 	}
 	list, isList := bytes.CutPrefix(payload, []byte{listMark})
 	if !isList && len(payload) > 0 {
@@ -46,7 +46,7 @@ func openRecord(key, value []byte) (first uint64, entries []*raftpb.Entry, err e
 		entries, list = append(entries, e), list[size:]
 	}
 	if len(entries) == 0 {
-		return 0, nil, errors.New("it has no entry")
+		return 0, nil, errors.New("the log record contains no entries")
 	}
 	return binary.BigEndian.Uint64(key[1:]), entries, nil
 }
@@ -57,7 +57,7 @@ func readLog(iter *pebble.Iterator, start uint64, add func(*raftpb.Entry) error)
 	next := start + 1
 	damaged := func(what string, err error) error { return corrupt(fmt.Sprintf("entry %d", next), what, err) }
 	misplaced := func(found uint64) error {
-		return damaged(fmt.Sprintf("the log has entry %d in its place", found), nil)
+		return damaged(fmt.Sprintf("the log has entry %d in place of the expected entry", found), nil)
 	}
 	for ok := iter.First(); ok; ok = iter.Next() {
 		value, err := iter.ValueAndErr()
@@ -66,7 +66,7 @@ func readLog(iter *pebble.Iterator, start uint64, add func(*raftpb.Entry) error)
 		}
 		index, entries, err := openRecord(iter.Key(), value)
 		if err != nil {
-			return damaged("the record is damaged", err)
+			return damaged("the log record is corrupt", err)
 		}
 		for _, e := range entries {
 			switch {

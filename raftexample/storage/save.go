@@ -110,7 +110,7 @@ func (s *Store) plan(rd raft.Ready) (*write, error) {
 		}
 	}
 	if rd.Snapshot != nil && w.hard.GetCommit() < w.applied.index {
-		return nil, invalidf("a snapshot at %d, but only %d is committed", w.applied.index, w.hard.GetCommit())
+		return nil, invalidf("cannot save a snapshot at index %d: the commit index is only %d", w.applied.index, w.hard.GetCommit())
 	}
 	if err := w.contradiction(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
@@ -120,7 +120,7 @@ func (s *Store) plan(rd raft.Ready) (*write, error) {
 
 func (s *Store) planSnapshot(w *write, meta *raftpb.SnapshotMetadata) error {
 	if meta.GetIndex() <= w.applied.index {
-		return fmt.Errorf("storage: snapshot at %d, but %d is applied: %w", meta.GetIndex(), w.applied.index, raft.ErrSnapOutOfDate)
+		return fmt.Errorf("storage: snapshot at index %d is not newer than applied index %d: %w", meta.GetIndex(), w.applied.index, raft.ErrSnapOutOfDate)
 	}
 	gen, staged := s.staging.find(meta)
 	if !staged {
@@ -171,7 +171,7 @@ func (s *Store) planEntries(w *write, entries []*raftpb.Entry) error {
 	first := entries[0].GetIndex()
 	switch {
 	case first > w.last+1:
-		return invalidf("entries from %d, but the log ends at %d", first, w.last)
+		return invalidf("appending entries from index %d would leave a gap: the log ends at %d", first, w.last)
 	case first <= w.committed():
 		return invalidf("entries from %d would replace committed ones: the commit index is %d", first, w.committed())
 	case first <= w.last:
@@ -182,10 +182,10 @@ func (s *Store) planEntries(w *write, entries []*raftpb.Entry) error {
 	}
 	for i, e := range entries {
 		if e.GetIndex() != first+uint64(i) {
-			return invalidf("entry %d where entry %d belongs", e.GetIndex(), first+uint64(i))
+			return invalidf("entries are not consecutive: got entry %d, expected entry %d", e.GetIndex(), first+uint64(i))
 		}
 		if e.GetTerm() < w.lastTerm {
-			return invalidf("entry %d of term %d after one of term %d", e.GetIndex(), e.GetTerm(), w.lastTerm)
+			return invalidf("entry %d of term %d follows an entry of the higher term %d", e.GetIndex(), e.GetTerm(), w.lastTerm)
 		}
 		w.last, w.lastTerm = e.GetIndex(), e.GetTerm()
 	}
@@ -197,11 +197,11 @@ func (w *write) planHardState(hard *raftpb.HardState) error {
 	old := w.hard
 	switch {
 	case hard.GetTerm() < old.GetTerm():
-		return invalidf("the term falls from %d to %d", old.GetTerm(), hard.GetTerm())
+		return invalidf("the term must not decrease from %d to %d", old.GetTerm(), hard.GetTerm())
 	case hard.GetCommit() < old.GetCommit():
-		return invalidf("the commit index falls from %d to %d", old.GetCommit(), hard.GetCommit())
+		return invalidf("the commit index must not decrease from %d to %d", old.GetCommit(), hard.GetCommit())
 	case hard.GetTerm() == old.GetTerm() && old.GetVote() != raft.None && hard.GetVote() != old.GetVote():
-		return invalidf("the vote of term %d changes from %d to %d", old.GetTerm(), old.GetVote(), hard.GetVote())
+		return invalidf("the vote of term %d must not change from %d to %d", old.GetTerm(), old.GetVote(), hard.GetVote())
 	}
 	w.hard = proto.CloneOf(hard)
 	return nil
@@ -216,7 +216,7 @@ func (w *write) committed() uint64 { return max(w.hard.GetCommit(), w.applied.in
 func (w *write) contradiction() error {
 	switch {
 	case w.applied.index < w.start:
-		return fmt.Errorf("the log begins after %d, but only %d is applied", w.start, w.applied.index)
+		return fmt.Errorf("the log is compacted up to index %d, but only %d is applied", w.start, w.applied.index)
 	case w.applied.index > 0 && w.hard == nil:
 		return fmt.Errorf("entry %d is applied, but there is no hard state", w.applied.index)
 	case w.committed() > w.last:

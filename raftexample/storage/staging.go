@@ -108,7 +108,7 @@ func (s *Store) Stage(meta *raftpb.SnapshotMetadata) (*Staging, error) {
 	}
 	defer s.closeMu.RUnlock()
 	if done := s.Applied(); meta.GetIndex() <= done {
-		return nil, fmt.Errorf("storage: snapshot at %d, but %d is applied: %w", meta.GetIndex(), done, raft.ErrSnapOutOfDate)
+		return nil, fmt.Errorf("storage: snapshot at index %d is not newer than applied index %d: %w", meta.GetIndex(), done, raft.ErrSnapOutOfDate)
 	}
 	gen, err := s.staging.begin()
 	if err != nil {
@@ -124,10 +124,10 @@ func (s *Store) Stage(meta *raftpb.SnapshotMetadata) (*Staging, error) {
 // the error is ErrInvalid. After any other error the member must stop.
 func (g *Staging) Set(key, value []byte) error {
 	if g.ended {
-		return invalidf("the staging has ended")
+		return invalidf("the staging of this snapshot was already finished or aborted")
 	}
 	if len(g.tables) > 0 && bytes.Compare(key, g.lastKey) <= 0 {
-		return invalidf("key %q after %q", key, g.lastKey)
+		return invalidf("snapshot keys are out of order: key %q after %q", key, g.lastKey)
 	}
 	if err := g.store.enter(); err != nil {
 		return err
@@ -185,7 +185,7 @@ func (g *Staging) closeTable() error {
 // too many snapshots are staged, it also deletes the oldest one.
 func (g *Staging) Finish() error {
 	if g.ended {
-		return invalidf("the staging has ended")
+		return invalidf("the staging of this snapshot was already finished or aborted")
 	}
 	s := g.store
 	if err := s.enter(); err != nil {

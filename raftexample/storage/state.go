@@ -66,7 +66,7 @@ func (b *StateBatch) Close() error {
 func (b *StateBatch) Commit(first, last uint64, conf *raftpb.ConfState) error {
 	s := b.store
 	if b.batch == nil {
-		return invalidf("the batch is used up")
+		return invalidf("the batch was already committed or discarded")
 	}
 	if err := s.enter(); err != nil {
 		return err
@@ -101,13 +101,13 @@ func (s *Store) advance(gen, first, last uint64, conf *raftpb.ConfState) (applie
 	next := s.current()
 	switch {
 	case gen != next.gen:
-		return next, invalidf("entries %d to %d: a snapshot at %d has replaced the state machine", first, last, next.index)
+		return next, invalidf("cannot apply entries %d to %d: a snapshot at %d has replaced the state machine", first, last, next.index)
 	case first != next.index+1 || last < first:
-		return next, invalidf("entries %d to %d do not follow on %d", first, last, next.index)
+		return next, invalidf("cannot apply entries %d to %d: they do not directly follow applied index %d", first, last, next.index)
 	}
 	term, err := s.entries.Term(last)
 	if errors.Is(err, raft.ErrUnavailable) {
-		return next, invalidf("entries %d to %d: the log ends before", first, last)
+		return next, invalidf("cannot apply entries %d to %d: they extend past the end of the log", first, last)
 	}
 	if err != nil {
 		return next, err
@@ -195,7 +195,7 @@ func (s *Store) View() (*View, error) {
 		return err
 	})
 	if err != nil {
-		return nil, s.failure.set("view", errors.Join(corrupt("applied", "the record is damaged", err), v.snap.Close()))
+		return nil, s.failure.set("view", errors.Join(corrupt("applied", "the record of the applied state is corrupt", err), v.snap.Close()))
 	}
 	s.views.Store(v, nil)
 	return v, nil

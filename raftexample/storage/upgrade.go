@@ -101,7 +101,7 @@ func (s *Store) copyEntries(start applied) (err error) {
 	}
 	err = readLog(iter, start.index, func(e *raftpb.Entry) error {
 		if e.GetTerm() < last {
-			return corrupt(fmt.Sprintf("entry %d", e.GetIndex()), fmt.Sprintf("its term %d follows on term %d", e.GetTerm(), last), nil)
+			return corrupt(fmt.Sprintf("entry %d", e.GetIndex()), fmt.Sprintf("the entry's term %d is lower than the previous entry's term %d", e.GetTerm(), last), nil)
 		}
 		entries, size, last = append(entries, e), size+raftpb.EntrySize(e), e.GetTerm()
 		if size > copiedBytes {
