@@ -29,8 +29,9 @@ const (
 	// advances the clock of Member at once by all ticks that it has missed, and N more.
 	ActPause  ActionKind = cluster.ActPause
 	ActResume ActionKind = cluster.ActResume
-	// ActRestart restarts Member from its disk. N is a sum of the options RestartOtherPreVote (1)
-	// and RestartEmpty (2).
+	// ActRestart restarts Member from its disk. N is a sum of options: 1 inverts Setup.DisablePreVote and
+	// turns Setup.FollowerCommit off until the next restart; 2 first erases the disk, which is allowed
+	// only for a removed member.
 	ActRestart ActionKind = cluster.ActRestart
 	// ActStart starts Member for the first time, with an empty disk.
 	ActStart ActionKind = cluster.ActStart
@@ -38,13 +39,15 @@ const (
 	ActStop ActionKind = cluster.ActStop
 	// ActLose destroys the disk of Member, which must be down. This id is never started again.
 	ActLose ActionKind = cluster.ActLose
-	// ActCorrupt damages the entry at index N on the disk of Member. Reading the entry then fails.
+	// ActCorrupt corrupts the entry at index N on the disk of Member. Reading the entry then fails.
 	ActCorrupt ActionKind = cluster.ActCorrupt
-	// ActPropose proposes Data at Member. If N is 1, only a leader of Member's term may append it.
+	// ActPropose proposes Data at Member. If N is 1, the proposal is valid only in Member's current term,
+	// as with RawNode.ProposeIn.
 	ActPropose ActionKind = cluster.ActPropose
 	// ActRead asks Member for a linearizable read. Data is passed to StateMachine.Query.
 	ActRead ActionKind = cluster.ActRead
-	// ActChange proposes Change at Member. If N is 1, only a leader of Member's term may append it.
+	// ActChange proposes the configuration change Change at Member. If N is 1, the proposal is valid only
+	// in Member's current term, as with RawNode.ProposeConfChangeIn.
 	ActChange ActionKind = cluster.ActChange
 	// ActTransfer asks Member for a transfer of leadership to Target.
 	ActTransfer ActionKind = cluster.ActTransfer

@@ -16,7 +16,7 @@ import (
 // The following types are aliases of types below rafttest/internal. For an alias, go doc shows only
 // the comment in this file. So each comment names all fields and methods of its type.
 
-// Setup configures a cluster. A run depends only on its Setup and its actions.
+// Setup configures a simulated cluster. A run depends only on its Setup and its actions.
 //
 // The fields are:
 //
@@ -73,7 +73,8 @@ type OptionError = cluster.OptionError
 //	Restore(snapshot []byte) error          replaces the state with that of a snapshot
 type StateMachine = cluster.StateMachine
 
-// Workload describes the clients. Its package rand is math/rand/v2.
+// Workload describes the requests that simulated clients send, and how the responses are checked for
+// linearizability. A "question" is a read-only query. Package rand below is math/rand/v2.
 //
 // The fields are:
 //
@@ -88,7 +89,7 @@ type StateMachine = cluster.StateMachine
 //	Model porcupine.Model
 type Workload = cluster.Workload
 
-// Operation is an input of a Workload's Model. If Read is set, Data is a question for
+// Operation is an input of a Workload's Model. If Read is set, Data is a read-only query for
 // StateMachine.Query, otherwise a command for Apply.
 type Operation = cluster.Operation
 
@@ -106,8 +107,10 @@ type Marks = marks.Marks
 // NewMarks returns empty counters.
 func NewMarks() *Marks { return marks.NewMarks() }
 
-// Schedule is a cluster and a list of actions. The fields Setup, Actions, Fair, Impaired and
-// Workload say what happens. Rule is the rule that the schedule breaks. The methods are:
+// Schedule is a replayable simulation: a cluster's Setup, and the Actions performed on it. If Fair is
+// set, a replay ends all faults after the last action, and checks that the cluster recovers, apart
+// from the Impaired members. Workload makes and checks the clients' requests. Rule is the rule that
+// the schedule breaks. The methods are:
 //
 //	// Replay repeats the schedule. Trace also records what happens.
 //	Replay() (Outcome, error)
@@ -130,8 +133,9 @@ func ParseSchedule(r io.Reader) (*Schedule, error) { return schedule.Parse(r) }
 // ErrSchedule is matched by errors about the text of a schedule.
 var ErrSchedule = schedule.ErrSchedule
 
-// Impaired is a Member that does not recover at the end of a Schedule. How says why: "down", "deaf"
-// (receives no messages), "mute" (its messages are lost) or "stalled" (its writes never end).
+// Impaired identifies a Member that stays faulty while the rest of the cluster must recover, at the
+// end of a Schedule. How says why: "down", "deaf" (receives no messages), "mute" (its messages are
+// lost) or "stalled" (its writes never end).
 type Impaired = schedule.Impaired
 
 // Outcome is the result of replaying a schedule. Violation is the first broken rule, or nil. Done is
@@ -166,11 +170,11 @@ type Selector = cluster.Selector
 // ActionKind says what an action does. String returns its name in a Schedule.
 type ActionKind = cluster.ActionKind
 
-// Violation describes a broken Rule. Detail says which values broke it. Members and
-// Cells are the places to look at. A Violation is an error.
+// Violation describes a broken Rule. Detail says which values broke it. Members and Cells identify the
+// members and log entries involved. A Violation is an error.
 type Violation = cluster.Violation
 
-// Cell is the place of an entry: an Index in the log of a Member.
+// Cell identifies a log entry: an Index in the log of a Member.
 type Cell = trace.Cell
 
 // Rule is a property that must hold in every run of the simulator.
@@ -203,8 +207,8 @@ const Many = explore.Many
 //     messages.
 //   - Committed entries are applied at once. With SlowApply, configuration changes are applied at
 //     any time.
-//   - Answers that are too late to have any effect are delivered at once.
-//   - A request for a pre-vote, or its answer, is not sent again while the same message is on its
+//   - Responses that are too late to have any effect are delivered at once.
+//   - A request for a pre-vote, or its response, is not sent again while the same message is on its
 //     way, unless the sender's state has changed.
 //   - States that differ only in the names of members count as one.
 //
@@ -241,7 +245,8 @@ const Many = explore.Many
 //	Progress func(Exploration)
 type Model = explore.Model
 
-// Budget limits how often each kind of event may happen on the way to a state; 0 means never.
+// Budget bounds the search of [Explore]. It limits how often each kind of event may happen on any path
+// from the initial state; 0 means never.
 //
 // The fields are:
 //
@@ -284,13 +289,13 @@ type Exploration = explore.Exploration
 // after every move. The result does not depend on the number of workers. Explore returns an error if
 // the model is invalid.
 //
-// The search stops early if it reaches Model.MostStates, if ctx ends, or if a rule is broken. After
+// The search stops early if it reaches Model.MostStates, if ctx is done, or if a rule is broken. After
 // a broken rule, it still completes the current level of the breadth-first search.
 func Explore(ctx context.Context, m Model) (Exploration, error) { return explore.Explore(ctx, m) }
 
 // Models returns the models that come with the package. Each is explored within seconds.
 func Models() []Model { return explore.Models() }
 
-// LargeModels returns the general ones of these models with larger budgets.
-// Together, they take about ten minutes on two cores.
+// LargeModels returns the general-purpose models of [Models], with larger budgets. Together, they take
+// about ten minutes on two cores.
 func LargeModels() []Model { return explore.LargeModels() }

@@ -23,11 +23,12 @@ import (
 // CutOff, DropLarge, Heal, SlowDisk, Crash, Kill, Stop and Wipe are methods of the embedded Network.
 //
 // Inside testing/synctest, elections and timeouts take no real time. Give a deadline to each call that
-// may get no answer, such as one on a member that is cut off: otherwise it waits until go test gives up.
+// may get no response, such as one on a member that is cut off: otherwise it blocks until go test
+// times out.
 //
-// A Persistent machine keeps its state in a real directory, which Crash does not touch. So a crash
-// loses what the machine has not committed, but no commits, even if Sync has not made them durable.
-// Machine tests the loss of commits.
+// A replica.Persistent state machine keeps its state in a real directory, which Crash does not touch.
+// So a crash loses the changes since the state machine's last Commit, but never a Commit itself, even
+// if Sync has not made it durable. Use [Machine] to test the loss of unsynced commits.
 type Cluster[M replica.Machine[C, R], C, R any] struct {
 	*Network
 	create func(dir string) M
@@ -37,13 +38,14 @@ type Cluster[M replica.Machine[C, R], C, R any] struct {
 	members map[uint64]*replica.Member[M, C, R]
 }
 
-// NewCluster starts n founders, with the ids 1 to n. A founding needs all of them, so it waits until
-// they have founded the cluster, but for a second at most. It does not wait for an election: Do and Read
-// do that. The members end with the test.
+// NewCluster starts a cluster of n initial members, with the ids 1 to n. Bootstrapping needs all of
+// them, so NewCluster waits until it has finished, but for one second at most. It does not wait for an
+// election: Do and Read do that. The members are stopped when the test ends.
 //
-// create returns a new state machine for each start of a member. A Persistent machine keeps its state
-// in dir, which stays the same for a member until Wipe empties it. If the machine is an io.Closer,
-// it is closed after its member has ended. NewNetwork describes configure.
+// create returns a new state machine for each start of a member. A replica.Persistent state machine
+// keeps its state in dir, which stays the same for a member until Wipe empties it. If the state
+// machine is an io.Closer, it is closed after its member has stopped. The functions in configure
+// adjust each member's replica.Config; see [NewNetwork].
 func NewCluster[M replica.Machine[C, R], C, R any](t testing.TB, n int, create func(dir string) M, configure ...func(*replica.Config)) *Cluster[M, C, R] {
 	t.Helper()
 	c := &Cluster[M, C, R]{create: create, members: map[uint64]*replica.Member[M, C, R]{}}
@@ -63,20 +65,20 @@ func NewCluster[M replica.Machine[C, R], C, R any](t testing.TB, n int, create f
 	return c
 }
 
-// Member returns the member with this id, from its latest start. If it has ended since, its calls
-// return errors.
+// Member returns the member with this id, from its latest start. If the member has stopped since then,
+// its methods return errors.
 func (c *Cluster[M, C, R]) Member(id uint64) *replica.Member[M, C, R] {
 	c.t.Helper()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.members[id] == nil {
-		c.t.Fatalf("rafttest: member %d was never started, only %v", id, slices.Sorted(maps.Keys(c.members)))
+		c.t.Fatalf("rafttest: member %d was never started; the started members are %v", id, slices.Sorted(maps.Keys(c.members)))
 	}
 	return c.members[id]
 }
 
-// Start starts a member with a new state machine and the data on its disk, or fails the test. A
-// member that is no founder waits until it is added:
+// Start starts a member with a new state machine and the data on its disk, or fails the test. A member
+// that is not one of the initial members waits until it is added to the cluster:
 //
 //	c.Start(4)
 //	err := c.Member(1).Add(ctx, 4, c.Address(4))
@@ -91,8 +93,8 @@ func (c *Cluster[M, C, R]) Start(id uint64, configure ...func(*replica.Config)) 
 	return m
 }
 
-// Open is like Start, but it returns the error of replica.Open, and gets its machine from the given
-// function. Use it for a start that may fail, or for a machine that is set up differently.
+// Open is like Start, but it returns the error of replica.Open, and gets its state machine from the
+// given function. Use it for a start that may fail, or for a state machine that is set up differently.
 func (c *Cluster[M, C, R]) Open(id uint64, create func(dir string) M, configure ...func(*replica.Config)) (m *replica.Member[M, C, R], err error) {
 	c.t.Helper()
 	err = c.Run(id, func(cfg replica.Config) (_ io.Closer, err error) {

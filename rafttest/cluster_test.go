@@ -239,13 +239,13 @@ func (r *fatalRecorder) Fatalf(format string, args ...any) {
 
 func TestClusterNamesMistakes(t *testing.T) {
 	for want, mistake := range map[string]func(*totals){
-		"member 7 was never started, only [1 2]": func(c *totals) { c.Member(7) },
-		"there is no member 7, only [1 2]":       func(c *totals) { c.Crash(7) },
-		"there is no member 3, only [1 2]":       func(c *totals) { c.CutOff(1, 3) },
-		"0 is the id of no member":               func(c *totals) { c.Start(0) },
-		"member 1 is running already":            func(c *totals) { c.Start(1) },
-		"member 1 cannot be stopped":             func(c *totals) { c.Crash(1); _ = c.Stop(1) },
-		"no leader after 1m0s":                   func(c *totals) { c.CutOff(1); c.Leader() },
+		"member 7 was never started; the started members are [1 2]": func(c *totals) { c.Member(7) },
+		"there is no member 7; the known members are [1 2]":         func(c *totals) { c.Crash(7) },
+		"there is no member 3; the known members are [1 2]":         func(c *totals) { c.CutOff(1, 3) },
+		"0 is not a valid member id":                                func(c *totals) { c.Start(0) },
+		"member 1 is running already":                               func(c *totals) { c.Start(1) },
+		"member 1 cannot be stopped":                                func(c *totals) { c.Crash(1); _ = c.Stop(1) },
+		"no leader after 1m0s":                                      func(c *totals) { c.CutOff(1); c.Leader() },
 		"the ID or Dir in the Config of member 3": func(c *totals) {
 			c.Start(3, func(cfg *replica.Config) { cfg.Dir = "elsewhere" })
 		},

@@ -22,10 +22,10 @@
 // The simulator runs clusters with faults, and checks Raft's guarantees after every event.
 // [Rule] explains each of them.
 //
-// A run depends only on its Options, which include a seed. It has virtual time, one queue of
-// events, one goroutine and one source of random numbers. Networks lose, delay, reorder and repeat
-// messages, members crash at any time, disks lose unsynced data, clocks drift, and operators change
-// the members:
+// A run depends only on its Options, which include a seed. It has virtual time, one queue of events,
+// one goroutine and one source of random numbers. Networks lose, delay, reorder and repeat messages,
+// members crash at any time, disks lose unsynced data, clocks drift, and operators change the
+// membership:
 //
 //	s, err := rafttest.New(rafttest.Options{Seed: 1})
 //	if err != nil {
@@ -38,10 +38,10 @@
 // The simulator has its own storage, loop and transport. It repeats proposals, but filters duplicate
 // commands before your state machine. So a passing run does not show that your program handles them.
 //
-// Options.NewStateMachine creates your state machine. Options.Workload says what clients do
-// with it, and which answers are right. Without a Workload, clients send commands such as
-// "ka0=7" and questions such as "ka0", which your machine must accept. Then the answers are not
-// checked, but all other rules are.
+// Options.NewStateMachine creates your state machine. Options.Workload says what clients do with it,
+// and which responses are correct. Without a Workload, clients send commands such as "ka0=7" and
+// queries such as "ka0", which your state machine must accept. Then the responses are not checked, but
+// all other rules are.
 //
 // In tests, Check performs runs with many seeds. If a run breaks a rule, Check writes files below
 // testdata that explain the failure. To find a short explanation, Check records the actions of the

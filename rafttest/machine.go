@@ -18,10 +18,10 @@ import (
 
 // Machine tests a state machine for package replica. Its method Run simulates clusters that run the
 // state machine with the real code of replica and raftlog. Each command must have the same result in
-// the cluster as on a single copy of the machine that executes the same commands.
+// the cluster as on a single, unreplicated copy of the state machine that executes the same commands.
 //
-// Each run has a seed, which decides the requests, the faults of networks and disks, the crashes,
-// and the membership changes. About a third of the runs have several Raft groups with their own
+// Each run has a seed, which decides the requests, the faults of networks and disks, the crashes, and
+// the membership changes. About a third of the runs have several Raft groups with their own state
 // machines.
 //
 //	func TestCounters(t *testing.T) {
@@ -32,37 +32,40 @@ import (
 //		}.Run(t)
 //	}
 //
-// Before each cluster, copies of the machine are compared in their results, reads, snapshots and
-// fields. A failure names the mistake, such as the clock or the order of a map in Apply, a read that
-// changes the state, a field that is missing from the snapshot, or a write to the disk before Commit.
+// Before it simulates each cluster, Run applies the same commands to several copies of the state
+// machine, and compares their results, reads, snapshots and fields. A failure names the mistake, such
+// as an Apply that depends on the clock or on map iteration order, a read that changes the state, a
+// field that is missing from the snapshot, or a write to the disk before Commit.
 //
 // Machine cannot find:
 //   - a crash inside Commit, such as between two files, or a Sync that does not sync;
 //   - data races, and mistakes in commands that Command does not return or reads that Read does not make;
 //   - a missing field that no result or read shows, if it looks like a cache, is inside a type of
-//     another module, or belongs to a machine with goroutines or timers of its own;
+//     another module, or belongs to a state machine with goroutines or timers of its own;
 //   - a snapshot that shares memory with the state, if Apply waits until it is written;
 //   - a comparison of the clock with a time before the year 2000.
 //
-// Run sets the clocks of two copies to the years 2000 and 2201, in bubbles of package
-// testing/synctest. It does not if t is no *testing.T, if the machines share a channel or database,
-// or if they have goroutines or timers and no Close that ends them. Then, and in Simulate, the clock
-// is found only if the present time shows in a result or snapshot. A machine that gives channels to
-// a global goroutine cannot run in a bubble: call Run(struct{ testing.TB }{t}).
+// To detect a dependence on the clock, Run executes two copies in testing/synctest bubbles, with their
+// clocks set to the years 2000 and 2201. It skips this check if t is not a *testing.T, if the state
+// machines share a channel or database, or if they have goroutines or timers and no Close method that
+// stops them. In those cases, and in Simulate, a use of the clock is detected only if the current time
+// appears in a result or snapshot. A state machine that passes channels to a global goroutine cannot
+// run in a bubble: call Run(struct{ testing.TB }{t}) to skip the check.
 type Machine[M replica.Machine[C, R], C, R any] struct {
-	// New creates a machine. A replica.Persistent machine keeps its state in dir, which is empty or
-	// has the state from before a crash. If the machine has a method Close, this method is called
-	// when the machine is no longer used.
+	// New creates a state machine. A replica.Persistent state machine keeps its state in dir, which is
+	// empty or has the state from before a crash. If the state machine has a Close method, it is called
+	// when the state machine is no longer used.
 	New func(dir string) M
 
 	// Command returns a random command for a client to send. The command must depend only on r.
 	//
-	// A command that Member.Do would refuse fails the test, with one exception: if only the type of a
-	// value in an `any` changes, and the machine treats both types alike, Run just logs the refusal.
+	// Member.Do refuses a command that is changed by encoding and decoding it. A command that Member.Do
+	// would refuse fails the test, with one exception: if the encoding only changes the dynamic type of a
+	// value in an `any`, and the state machine treats both types alike, Run just logs the refusal.
 	Command func(r *rand.Rand) C
 
-	// Read returns what a client reads. The result must be a copy, which later commands do not
-	// change. If Read is nil, only the results of commands are compared.
+	// Read performs a client's read on the state machine, and returns the result. The result must be a
+	// copy, which later commands do not change. If Read is nil, only the results of commands are compared.
 	Read func(M) any
 
 	// Seeds is the number of runs, by default 100. $RAFTTEST_SEEDS overrides it, for longer tests.
@@ -71,9 +74,9 @@ type Machine[M replica.Machine[C, R], C, R any] struct {
 	// Schedule, if set, makes Run repeat one run. Copy the value from the message of a failure.
 	Schedule string
 
-	// Local names the fields of the machine in which members may differ, such as caches and metrics.
-	// A name such as "hits" or "usage.hits" matches at any depth. Set it if a failure asks for it.
-	// Results and reads are compared in any case.
+	// Local names the fields of the state machine that may differ between members, such as caches and
+	// metrics. A name such as "hits" or "usage.hits" matches at any depth. Set it if a failure message
+	// suggests it. Results and reads are compared in any case.
 	Local []string
 }
 
@@ -95,32 +98,40 @@ func (f *MachineFailure) Error() string {
 	return fmt.Sprintf("%s, in seed %d: %s", f.Rule, f.Seed, f.Detail)
 }
 
-// The rules for a machine, in addition to StateMachineSafety, Linearizability and others.
+// The rules that [Machine] checks, in addition to StateMachineSafety, Linearizability and others.
 const (
 	// Deterministic: equal commands in equal states have equal results.
 	Deterministic Rule = machine.Deterministic
-	// SnapshotIsWhole: a machine that restores a snapshot continues like the machine that took it.
+	// SnapshotIsWhole: snapshots are complete. A state machine restored from a snapshot behaves like the
+	// state machine that took the snapshot.
 	SnapshotIsWhole Rule = machine.SnapshotIsWhole
-	// SingleCopy: the cluster gives the same answers as a single copy of the machine.
+	// SingleCopy: the cluster gives the same results as a single, unreplicated copy of the state machine.
 	SingleCopy Rule = machine.SingleCopy
 	// AppliedOnce: a command takes effect at most once, and not at all if its client got ErrNoEffect.
 	AppliedOnce Rule = machine.AppliedOnce
 	// OneHistory: all members that take part in a group belong to the same cluster, and still have
 	// everything that they have stored.
 	OneHistory Rule = machine.OneHistory
-	// Roles: a member votes or does not, as it was last asked to, and no non-voter is elected.
+	// Roles: each member is a voter or a non-voter, as the latest membership change for it requested, and
+	// a non-voter is never elected.
 	Roles Rule = machine.Roles
-	// TableOfCalls: a member calls its machine only in the order, and with the overlaps, that replica.Machine allows.
+	// TableOfCalls: a member calls the methods of its state machine only in the order, and with the
+	// concurrency, that the documentation of replica.Machine allows.
 	TableOfCalls Rule = machine.TableOfCalls
-	// Converges: once names and lists are right, the members of a cluster with Config.Peers become the Peers, each
-	// once. A voter that answers is not replaced.
+	// Converges: in a cluster configured with replica.Config.Peers, the membership converges to exactly
+	// one member for each listed address, once the host names resolve correctly and all members have the
+	// right list. A voter that still responds is not replaced.
 	Converges Rule = machine.Converges
-	// TrueStatus: the status names a member that half works, and refusals name a true reason. Commands go on after an
-	// operator has stopped the members that the status allows to stop.
+	// TrueStatus: the cluster's status is accurate. It reports members that have partly failed, and
+	// refused requests give a true reason. Commands still succeed after an operator has stopped the
+	// members that the status reports as safe to stop.
 	TrueStatus Rule = machine.TrueStatus
-	// Advice: a fault of a disk or a machine ends if an operator does what the member's warnings say.
+	// Advice: following the advice in a member's status warnings resolves the disk or state machine fault
+	// that they report.
 	Advice Rule = machine.Advice
-	// HandoversEnd: a trouble that all members share moves no leader, and one that follows the leader soon ceases to.
+	// HandoversEnd: automatic leadership transfers away from an unhealthy leader do not go on forever. A
+	// problem that affects all members causes no transfer. If a problem affects whichever member is the
+	// leader, the transfers soon stop.
 	HandoversEnd Rule = machine.HandoversEnd
 	// Recovers: members start again after crashes, and the cluster serves its clients.
 	Recovers Rule = machine.Recovers
@@ -132,7 +143,7 @@ const (
 	machineShrinkTime = 20 * time.Second
 )
 
-// Run fails the test if the machine breaks a rule, alone or in a cluster. For a failure in a
+// Run fails the test if the state machine breaks a rule, alone or in a cluster. For a failure in a
 // cluster, the message contains a short test that repeats the failure.
 func (m Machine[M, C, R]) Run(t testing.TB) {
 	t.Helper()
@@ -167,12 +178,12 @@ func (m Machine[M, C, R]) Run(t testing.TB) {
 	}
 }
 
-// Simulate performs the run of a seed. It returns nil if no rule was broken.
+// Simulate performs one simulated run with the given seed. It returns nil if no rule was broken.
 func (m Machine[M, C, R]) Simulate(seed uint64) (*MachineFailure, error) {
 	return m.inDir(func(test *machine.Test) *machine.Broken { return test.Simulate(seed) })
 }
 
-// Shrink searches for a shorter schedule that breaks the same rule, until ctx ends.
+// Shrink searches for a shorter schedule that breaks the same rule, until ctx is done.
 func (m Machine[M, C, R]) Shrink(ctx context.Context, f *MachineFailure) (*MachineFailure, error) {
 	return m.inDir(func(test *machine.Test) *machine.Broken { return test.Shrink(ctx, (*machine.Broken)(f)) })
 }

@@ -163,7 +163,7 @@ func TestMachineFailureShrinksToATestThatRepeatsIt(t *testing.T) {
 	short, err := machine.Shrink(t.Context(), f)
 	require.NoError(t, err)
 	assert.Equal(t, rafttest.SingleCopy, short.Rule)
-	assert.Contains(t, short.Detail, "a single copy of the machine answers")
+	assert.Contains(t, short.Detail, "a single copy of the state machine answers")
 	assert.Less(t, short.Events, 6, short.Schedule)
 
 	machine.Schedule = short.Schedule

@@ -25,9 +25,10 @@ import (
 // one process at a time: a replica.Member, or a replica.Host with its groups. Most tests use a
 // Network through Cluster. Use it directly for hosts with many groups.
 //
-// A Network works inside testing/synctest, if it is made there, and outside. All processes end with
-// the test. Methods may be called from any goroutine, but only one at a time may start or end the
-// process of a server. A mistake, such as an unknown id, fails the test with t.Fatalf.
+// A Network works inside testing/synctest, if it is created there, and also in real time. All
+// processes are stopped when the test ends. Methods may be called from any goroutine, but only one at
+// a time may start or stop the process of a server. A mistake, such as an unknown id, fails the test
+// with t.Fatalf.
 type Network struct {
 	t         testing.TB
 	founders  uint64
@@ -53,17 +54,18 @@ type process struct {
 	fence   *fence
 }
 
-// NewNetwork returns a network on which nothing runs yet. The members with the ids 1 to founders
-// found a cluster. Each member with a higher id waits until it is added.
+// NewNetwork returns a network on which nothing runs yet. The members with the ids 1 to founders are
+// the initial members, which bootstrap the cluster. Each member with a higher id waits until it is
+// added.
 //
-// The functions in configure adjust the Config before each start of a process. It comes with ID, Dir,
-// Members, Join, Listener, Dial, Plaintext and a Logger that writes to the test's log. The process
-// listens at its own address in the adjusted Members. They may wrap Listener and Dial, but must not
-// change Dir, or ID except as Peers does.
+// The functions in configure adjust the Config before each start of a process. The Config already has
+// ID, Dir, Members, Join, Listener, Dial, Plaintext and a Logger that writes to the test's log. The
+// process listens at its own address in the adjusted Members. The functions may wrap Listener and
+// Dial. They must not change Dir, and may change ID only as [Peers] does.
 func NewNetwork(t testing.TB, founders int, configure ...func(*replica.Config)) *Network {
 	t.Helper()
 	if founders < 0 {
-		t.Fatalf("rafttest: a cluster cannot have %d founders", founders)
+		t.Fatalf("rafttest: a cluster cannot have %d initial members", founders)
 	}
 	n := &Network{
 		t: t, founders: uint64(founders), configure: configure, began: time.Now(), servers: map[uint64]*server{},
@@ -91,7 +93,7 @@ func (n *Network) close() {
 func (n *Network) server(id uint64) *server {
 	n.t.Helper()
 	if id == 0 {
-		n.t.Fatalf("rafttest: 0 is the id of no member")
+		n.t.Fatalf("rafttest: 0 is not a valid member id")
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -114,7 +116,7 @@ func (n *Network) mustKnow(id uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.servers[id] == nil {
-		n.t.Fatalf("rafttest: there is no member %d, only %v", id, slices.Sorted(maps.Keys(n.servers)))
+		n.t.Fatalf("rafttest: there is no member %d; the known members are %v", id, slices.Sorted(maps.Keys(n.servers)))
 	}
 }
 
@@ -123,15 +125,15 @@ func (n *Network) Address(id uint64) string { return addressOf(id) }
 
 func addressOf(id uint64) string { return fmt.Sprintf("member-%d", id) }
 
-// Peers returns an adjustment for NewCluster or Start. It replaces ID, Members and Join by Config.Address,
-// and by Config.Peers with the addresses of the servers 1 to n:
+// Peers returns a configure function for NewCluster or Start. It replaces ID, Members and Join by
+// Config.Address, and by Config.Peers with the addresses of the servers 1 to n:
 //
 //	c := rafttest.NewCluster(t, 3, create, rafttest.Peers(3))
 //	c.Wipe(2)
 //	c.Start(2) // takes the place of the member that has lost its disk
 //
-// The members then draw their own ids, which their Status shows. The methods of Network and Cluster
-// still take and return the numbers of the servers.
+// The members then choose their own random ids, which their Status shows. The methods of Network and
+// Cluster still take and return the numbers of the servers.
 func Peers(n int) func(*replica.Config) {
 	return func(cfg *replica.Config) {
 		cfg.Address = cmp.Or(cfg.Address, cfg.Members[cfg.ID])
@@ -145,13 +147,14 @@ func Peers(n int) func(*replica.Config) {
 	}
 }
 
-// Dir returns the Config.Dir of a member. The library's files there exist only on the member's Disk. A program may
-// make a real directory at that path for its own files, which Crash does not touch and Wipe removes. While the member does
-// not run, replica.Inspect, Recover and RecoverGroups accept it.
+// Dir returns the Config.Dir of a member. The library's files there exist only on the member's Disk.
+// An application may create a real directory at that path for its own files, which Crash does not
+// touch and Wipe removes. While the member does not run, replica.Inspect, Recover and RecoverGroups
+// accept it.
 func (n *Network) Dir(id uint64) string { return filepath.Join(n.root, n.Address(id)) }
 
-// Disk returns the disk of a member, for tests that fill or damage it. The names of its files begin
-// with Dir. Set its fields only while the member does not run. Wipe replaces the disk.
+// Disk returns the disk of a member, for tests that fill it or corrupt its files. The names of its
+// files begin with Dir. Set its fields only while the member does not run. Wipe replaces the disk.
 func (n *Network) Disk(id uint64) *memfs.FS {
 	n.t.Helper()
 	s := n.server(id)
@@ -228,8 +231,8 @@ func (n *Network) StartHost(id uint64, configure ...func(*replica.Config)) (host
 	return host
 }
 
-// Running reports whether a process was started for this id, and has not ended. It cannot see that a
-// test has closed a Host itself: use Stop.
+// Running reports whether a process was started for this id, and has not stopped. It does not notice
+// if the test closes a Host directly, so use Stop instead.
 func (n *Network) Running(id uint64) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -249,7 +252,8 @@ func (n *Network) take(id uint64) (p *process) {
 	return p
 }
 
-// Stop closes a member or host, and returns the error of its Close. A leader first hands over.
+// Stop closes a member or host, and returns the error of its Close. A leader first transfers
+// leadership.
 func (n *Network) Stop(id uint64) error {
 	n.t.Helper()
 	n.mustKnow(id)
@@ -261,19 +265,22 @@ func (n *Network) Stop(id uint64) error {
 	return p.program.Close()
 }
 
-// Kill ends the process of a member, if one runs, like the signal SIGKILL. A leader does not hand
-// over. The others see its connections close. Its disk keeps all data, also those that were not synced.
+// Kill ends the process of a member, if one runs, like the signal SIGKILL. A leader does not transfer
+// leadership. The other members see its connections close. Its disk keeps all data, including unsynced
+// writes.
 func (n *Network) Kill(id uint64) {
 	n.t.Helper()
 	n.mustKnow(id)
 	n.kill(id, false)
 }
 
-// Crash cuts the power of a member's server. A leader does not hand over, its connections fall
-// silent, and its disk loses all data that were not synced. Calls of the member end with errors.
+// Crash cuts the power of a member's server. A leader does not transfer leadership. The member's
+// connections stop delivering data without being closed, and its disk loses all unsynced data. Calls
+// on the member return errors.
 //
-// A goroutine cannot be killed. So Crash, like Kill and Wipe, returns only when the state machine's current
-// call has returned. To crash a member inside Apply, call Crash in a goroutine, and then let Apply go on.
+// A goroutine cannot be killed. So Crash, like Kill and Wipe, returns only when the state machine's
+// current call has returned. To crash a member inside Apply, call Crash in a goroutine, and then let
+// Apply continue.
 func (n *Network) Crash(id uint64) {
 	n.t.Helper()
 	n.mustKnow(id)
@@ -293,8 +300,8 @@ func (n *Network) kill(id uint64, silently bool) {
 }
 
 // Wipe crashes a member, and replaces its disk by an empty one. The cluster does not take the member
-// back under the same id: start one with a new id, and call Member.Replace. With Peers,
-// start it again.
+// back under the same id: start one with a new id, and call Member.Replace. In a cluster configured
+// with [Peers], just start the member again.
 func (n *Network) Wipe(id uint64) {
 	n.t.Helper()
 	n.Crash(id)
@@ -307,8 +314,8 @@ func (n *Network) Wipe(id uint64) {
 	n.servers[id].disk = n.newDisk(id)
 }
 
-// CutOff separates some members from all others, until Heal is called. They still reach each other.
-// As with a pulled cable, connections do not fail at once: they fall silent.
+// CutOff separates some members from all others, until Heal is called. They still reach each other. As
+// with a pulled cable, connections do not fail at once: they just stop delivering data.
 func (n *Network) CutOff(ids ...uint64) {
 	n.t.Helper()
 	for _, id := range ids {

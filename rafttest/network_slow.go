@@ -5,17 +5,18 @@ import (
 	"time"
 )
 
-// SlowDisk makes each sync on the disk of a member take d, also a sync that is under way. With a long d, such as
-// time.Hour, the disk hangs. With 0, or after Wipe, it is fast again. Kill and Crash do not wait for the disk, but a start
-// and Stop do.
+// SlowDisk makes each sync on the disk of a member take d, including a sync that is already in
+// progress. With a long d, such as time.Hour, the disk hangs. With 0, or after Wipe, it is fast again.
+// Kill and Crash do not wait for the disk, but starting a member and Stop do.
 func (n *Network) SlowDisk(id uint64, d time.Duration) {
 	n.t.Helper()
 	n.server(id).syncs.set(d)
 }
 
-// DropLarge drops the large packets to and from a member until Heal is called, as a link with a wrong MTU does. A
-// connection sticks at its first write of more than 1,400 bytes. Other connections work, so heartbeats still arrive. As with
-// TCP, a stuck connection goes on only at its next retransmission, and the pause between those doubles up to two minutes.
+// DropLarge drops the large packets to and from a member until Heal is called, as a link with a wrong
+// MTU does. A connection stalls at its first write of more than 1,400 bytes. Other connections work,
+// so heartbeats still arrive. As with TCP, a stalled connection resumes after Heal only at its next
+// retransmission, and the interval between retransmissions doubles up to two minutes.
 func (n *Network) DropLarge(id uint64) {
 	n.t.Helper()
 	n.mustKnow(id)

@@ -15,12 +15,13 @@ import (
 	"github.com/raft/raft/rafttest/internal/rule"
 )
 
-// Program tests your own storage, loop and transport around a Node or RawNode. It runs your real members in virtual
-// time, on a network and disks in memory. Clients call them through kills, power failures, partitions, slow links
-// and disks, interrupted snapshots, and membership changes. [The manual] has a complete example.
+// Program tests your own storage, loop and transport around a Node or RawNode. It runs your real
+// members in virtual time, on a network and disks in memory. Simulated clients send requests during
+// kills, power failures, partitions, slow links and disks, interrupted snapshots, and membership
+// changes. [The manual] has a complete example.
 //
-// A run fails if a member breaks the contract that [Watch] checks, if the answers are not linearizable, or if the
-// cluster does not recover after a fault.
+// A run fails if a member breaks the contract that [Watch] checks, if the responses are not
+// linearizable, or if the cluster does not recover after a fault.
 //
 // A seed fixes the faults, but not the order of your goroutines. So a failing seed usually fails again, but not always.
 //
@@ -29,20 +30,23 @@ import (
 //
 // [The manual]: https://github.com/raft/raft/blob/main/docs/core/testing.md
 type Program struct {
-	// Start starts a member from the data on its server. It is called again after each crash.
-	// If it waits for other members, it needs a timeout, because a crash during Start cuts it off for good.
-	// Let the member compact its log about every 20 entries, so that snapshots are tested.
+	// Start starts a member from the data on its server. It is called again after each crash. If it waits
+	// for other members, it needs a timeout, because a crash during Start disconnects that call from the
+	// network permanently. Let the member compact its log about every 20 entries, so that snapshots are
+	// tested.
 	Start func(Server) (Process, error)
 	// Members is the number of initial members, at most 9. Their ids begin at 1. Default 3.
 	Members int
-	// SyncTime is the usual duration of a sync on Server.FS. A few milliseconds let writes overlap with other work, and
-	// turn slow disks on. The default is 0, because virtual time stops if a goroutine waits for a mutex that is held during a sync.
+	// SyncTime is the usual duration of a sync on Server.FS. A few milliseconds let writes overlap with
+	// other work, and enable slow-disk faults. The default is 0, because virtual time stops if a goroutine
+	// waits for a mutex that is held during a sync.
 	SyncTime time.Duration
 	// Timeout is the longest time that a call of a Process may take. Some clients give up sooner.
 	// Default: six election timeouts.
 	Timeout time.Duration
-	// Workload says what clients send, and which answers are right. By default, a command is "key=value", and its
-	// answer is ignored. A question is a key, and its answer is the value, or empty.
+	// Workload defines the requests that clients send, and the model that checks the responses. By
+	// default, a command is "key=value", and its response is ignored. A query is a key, and its response
+	// is the value, or empty.
 	//
 	// To read a write back, clients call Question with the number and the random numbers that Command got.
 	// So draw the key first in both.
@@ -51,7 +55,8 @@ type Program struct {
 	Seed uint64
 }
 
-// Server is all that a member of a [Program] may use to store data, and to reach other members.
+// Server is the simulated environment of one member of a [Program]. The member must use nothing else
+// to store data, and to reach other members.
 type Server struct {
 	// ID is the member's raft.Config.ID.
 	ID uint64
@@ -70,8 +75,9 @@ type Server struct {
 	// Dir is the member's directory, on FS and on the real disk. Real files survive a power failure as they
 	// survive a kill, so their syncs are not tested.
 	Dir string
-	// Watch is like the result of [Watch]: pass it your complete Config, just before you start the Node or RawNode.
-	// Without it, the contract is not checked, and faults cannot be aimed.
+	// Watch is like the result of [Watch]: pass it your complete Config, just before you start the Node or
+	// RawNode. Without it, the contract is not checked, and faults cannot be timed to the member's Raft
+	// state.
 	Watch func(*raft.Config)
 	// Fail reports that the member has stopped with an error, which fails the run. It ignores nil, and any
 	// error after the member has crashed or was removed.
@@ -81,19 +87,21 @@ type Server struct {
 // Process is a running member of a [Program]. Only Do and Closer are required. The functions are called concurrently,
 // and must return when their context is done. Members other than the leader may refuse all calls.
 type Process struct {
-	// Do replicates a command, and returns the state machine's answer. An error that matches raft.ErrProposalDropped
-	// promises that the command will never be applied. After any other error, the outcome is unknown.
+	// Do replicates a command, and returns the state machine's result. An error that matches
+	// raft.ErrProposalDropped promises that the command will never be applied. After any other error, the
+	// outcome is unknown.
 	Do func(ctx context.Context, command []byte) ([]byte, error)
 	// Query performs a linearizable read.
 	Query func(ctx context.Context, question []byte) ([]byte, error)
-	// Operate is called now and then. It may do what an operator would, such as transfer the leadership or demote a voter.
+	// Operate is called at random times during a run. It may do what an operator would, such as transfer
+	// the leadership or demote a voter.
 	Operate func(ctx context.Context, r *rand.Rand)
 	// Add adds a member that was started with Server.Join. It is repeated, on any member, until it has taken effect.
 	Add func(ctx context.Context, id uint64, address string) error
 	// Remove removes a member, which may be the leader. It is repeated like Add.
 	Remove func(ctx context.Context, id uint64) error
-	// Closer must stop all goroutines of the member. It is also called after a crash, because goroutines cannot
-	// be killed. From the crash on, the member's writes, messages and answers are discarded.
+	// Closer must stop all goroutines of the member. It is also called after a crash, because goroutines
+	// cannot be killed. From the crash on, the member's writes, messages and responses are discarded.
 	io.Closer
 }
 
@@ -123,7 +131,7 @@ func (p Program) Check(t *testing.T, n int) {
 	}
 	hasModel := p.Workload == nil || p.Workload.Model.Step != nil
 	if hasModel && total.Linearizable == 0 {
-		t.Fatalf("rafttest: %v", rule.Setup.Findingf("no run's answers could be checked within ten seconds: "+
+		t.Fatalf("rafttest: %v", rule.Setup.Findingf("no run could be checked for linearizability within ten seconds: "+
 			"give the Workload's Model a Partition by key, and use new keys as the numbers grow"))
 	}
 	t.Logf("rafttest: seeds %d to %d passed, with %d writes, %d reads, %d crashes, %d snapshots received, %d members added and %d removed",
@@ -169,8 +177,8 @@ func (p Program) untested(c program.Coverage, n int) (gaps []string) {
 	add(c.OnFS == 0, "syncs, because no file is on Server.FS")
 	add(c.OnFS > 0 && p.SyncTime == 0, "slow disks, because SyncTime is 0")
 	add(c.Reads == 0, "reads, because Process.Query is nil")
-	add(c.Linearizable == 0, "the answers, because the Workload has no Model")
-	add(c.Linearizable > 0 && c.Linearizable < n, "the answers of %d runs, because checking them took over ten seconds", n-c.Linearizable)
+	add(c.Linearizable == 0, "the responses, because the Workload has no Model")
+	add(c.Linearizable > 0 && c.Linearizable < n, "the responses of %d runs, because checking them took over ten seconds", n-c.Linearizable)
 	add(c.Joins == 0, "members that join, because Process.Add is nil")
 	add(c.Removals == 0, "members that leave, which needs Process.Remove and three members")
 	return gaps

@@ -34,7 +34,7 @@ func TestProgramSaysWhatItHasNotTested(t *testing.T) {
 		"no snapshot was ever sent": func(c *program.Coverage) { c.Snapshots = 0 },
 		"^the contract":             func(c *program.Coverage) { c.Watched = 0 },
 		"^syncs":                    func(c *program.Coverage) { c.OnFS = 0 },
-		"^the answers of 1 runs":    func(c *program.Coverage) { c.Linearizable = 1 },
+		"^the responses of 1 runs":  func(c *program.Coverage) { c.Linearizable = 1 },
 	} {
 		covered := program.Coverage{Writes: 9, Reads: 9, Snapshots: 2, Joins: 2, Removals: 2, Watched: 2, OnFS: 2, Linearizable: 2}
 		edit(&covered)

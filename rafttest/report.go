@@ -32,8 +32,8 @@ type Failure struct {
 	byChance bool
 }
 
-// Report performs a run that is expected to break a rule. It shortens the schedule of the run, at
-// most until ctx ends, and writes these files into dir:
+// Report performs a run that is expected to break a rule. It shortens the schedule of the run, at most
+// until ctx is done, and writes these files into dir:
 //
 //	schedule.txt      the short schedule, for ParseSchedule
 //	trace.txt         what happens in the short schedule, a line for each event
@@ -146,8 +146,8 @@ const shrinkTime = 30 * time.Second
 // Check performs n runs, with the seeds from o.Seed on. If a run breaks a rule, Check fails the
 // test, and reports the run in a directory below testdata/rafttest.
 //
-// A run is undecided if checking its answers takes longer than ten seconds. Check logs the seed of
-// such a run, and goes on. If all runs are undecided, the test fails.
+// A run is undecided if its linearizability check takes longer than ten seconds. Check logs the seed
+// of such a run, and continues. If all runs are undecided, the test fails.
 //
 // If only some runs are undecided, Check writes to standard error how many. If the test passes, go
 // test shows this output only with -v, or when it is run without a list of packages.
@@ -223,7 +223,7 @@ func check(t testing.TB, run func(Options) (Result, error), o Options, n int, di
 var notices io.Writer = os.Stderr
 
 // notDecided says what to do if checking a history takes too long.
-const notDecided = "checking the answers of the state machine took too long; " +
+const notDecided = "checking the state machine's responses for linearizability took too long; " +
 	"give Workload.Model a Partition, or let clients use new keys after a few operations"
 
 // String describes the violation, and names the files that show it.
@@ -234,7 +234,7 @@ func (f *Failure) String() string {
 	}
 	if f.byChance {
 		text += "\nthe failure did not repeat each time: the state machine is probably not deterministic\n" +
-			"usual causes, in Apply or Snapshot, are the order of a map, the time, and random numbers"
+			"usual causes, in Apply or Snapshot, are map iteration order, the time, and random numbers"
 	}
 	for _, path := range f.Files {
 		text += "\n\t" + path

@@ -33,7 +33,7 @@ type Result struct {
 	Violation *Violation
 	// Stopped: Pulse.Stop ended the run early.
 	Stopped bool
-	// Undecided: it is unknown whether the answers to the clients were right, because the check
+	// Undecided: it is unknown whether the responses to the clients were linearizable, because the check
 	// took longer than ten seconds. No rule is known to be broken.
 	Undecided bool
 	// Events is the number of actions, Messages the number of messages sent.
@@ -80,8 +80,9 @@ type Options struct {
 
 	// NewStateMachine creates the state machine of one member; nil means a map from keys to values.
 	NewStateMachine func() StateMachine
-	// Workload says what clients do, and which answers are right; nil means that clients write and
-	// read a few keys. If Workload is nil and NewStateMachine is set, answers are not checked.
+	// Workload defines the clients' requests, and the model that checks the responses; nil means that
+	// clients write and read a few keys. If Workload is nil and NewStateMachine is set, responses are not
+	// checked.
 	Workload *Workload
 
 	// Marks, if set, counts interesting situations in the run, for example lost snapshots.
@@ -146,7 +147,7 @@ type Faults struct {
 	// not 0, a run may end with a time in which every write takes about an election timeout or longer.
 	SlowDisk, SlowApply time.Duration
 	// WriteError makes a write fail, which stops the member. LoseDisk destroys a disk. CorruptDisk
-	// damages one entry on a disk.
+	// corrupts one entry on a disk.
 	WriteError, LoseDisk, CorruptDisk float64
 
 	// Drift is the largest difference between the speeds of two clocks, in [0, 1): with 0.2, a tick
@@ -164,8 +165,9 @@ type Faults struct {
 	// makes members campaign or forget their leader.
 	Change, Transfer, Compact, Poke float64
 
-	// DropEpoch makes the transport drop Message.Epoch during the whole run. The seed decides from
-	// which messages, unless Setup.DropEpoch does. Random faults never include it.
+	// DropEpoch makes the transport clear the field Message.Epoch, as a transport that does not encode all
+	// fields would, during the whole run. The seed decides from which messages, unless Setup.DropEpoch
+	// does. Random faults never include it.
 	DropEpoch bool
 }
 
@@ -181,12 +183,13 @@ type Pulse struct{ inner sim.Pulse }
 // Stop ends the run soon, with Result.Stopped. It may be called before the run begins.
 func (p *Pulse) Stop() { p.inner.Stop() }
 
-// Beats returns the number of actions started.
+// Beats returns the number of actions that the run has started so far. A watchdog can poll it to
+// detect a run that hangs.
 func (p *Pulse) Beats() uint64 { return p.inner.Beats() }
 
-// Doing describes the last action started.
+// Doing describes the action that the run started most recently.
 func (p *Pulse) Doing() string { return p.inner.Doing() }
 
-// Judging reports whether the run is over and the answers to the clients are being checked, which
-// takes up to ten seconds and much memory.
+// Judging reports whether the run is over and the client history is being checked for linearizability,
+// which takes up to ten seconds and much memory.
 func (p *Pulse) Judging() bool { return p.inner.Judging() }

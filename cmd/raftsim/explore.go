@@ -16,24 +16,24 @@ import (
 	"github.com/raft/raft/rafttest"
 )
 
-const exploreUsage = `raftsim explore looks through all states that a small cluster can come to, breadth
+const exploreUsage = `raftsim explore visits all states that a small cluster can reach, breadth
 first, and stops at the nearest one in which a rule of Raft is broken.
 
-  raftsim explore                     all models that ship, one after the other
+  raftsim explore                     all built-in models, one after the other
   raftsim explore election            this one
-  raftsim explore -list               what models there are, and their bounds
+  raftsim explore -list               list the models and their bounds
   raftsim explore replication -bounds drops=2,crashes=1
 
   -bounds LIST   how often each kind of event may happen, or "many"   (the model's)
                    terms timeouts heartbeats proposals reads changes transfers
                    compactions crashes stalls drops duplicates reorders
-  -for D         stop after so long                                      (no limit)
-  -states N      stop after so many states                               (no limit)
-  -parallel N    on so many cores                                     (all of them)
-  -out DIR       where to write what shows a failure             (raftsim-failures)
+  -for D         time limit                                              (no limit)
+  -states N      stop after N states                                     (no limit)
+  -parallel N    number of cores to use                               (all of them)
+  -out DIR       directory for failure reports                   (raftsim-failures)
   -json          the results as JSON, for programs
 
-No way to a failure has fewer moves than the one that is shown. What is found does
+The reported path to a failure is a shortest one. The result does
 not depend on the number of cores.
 `
 
@@ -89,7 +89,7 @@ func chooseModels(names []string) ([]rafttest.Model, error) {
 	for _, name := range names {
 		i := slices.IndexFunc(all, func(m rafttest.Model) bool { return m.Name == name })
 		if i < 0 {
-			return nil, fmt.Errorf("there is no model %q; raftsim explore -list shows those that there are", name)
+			return nil, fmt.Errorf("there is no model %q; raftsim explore -list lists the models", name)
 		}
 		chosen = append(chosen, all[i])
 	}
@@ -115,7 +115,7 @@ func (b *boundList) Set(text string) error {
 			bounds[field], err = rafttest.Many, nil
 		}
 		if err != nil {
-			return fmt.Errorf("%s: %q is neither a number nor many", name, value)
+			return fmt.Errorf("%s: %q is neither a number nor \"many\"", name, value)
 		}
 	}
 	return nil

@@ -70,7 +70,7 @@ func parseSwitch(word string) (faultSwitch, error) {
 	case field < 0:
 		return faultSwitch{}, fmt.Errorf("there is no fault %q; there are %s", name, strings.Join(fieldNames[rafttest.Faults](), " "))
 	case off && hasRate:
-		return faultSwitch{}, fmt.Errorf("%q is both off and at a rate", word)
+		return faultSwitch{}, fmt.Errorf("%q turns a fault off and also gives it a rate: remove the - or the rate", word)
 	case !hasRate:
 		return faultSwitch{field: field, off: off}, nil
 	}
@@ -94,17 +94,17 @@ func parseRate(text string, t reflect.Type) (reflect.Value, error) {
 	case reflect.TypeFor[time.Duration]():
 		d, err := time.ParseDuration(text)
 		if err != nil {
-			return reflect.Value{}, fmt.Errorf("%q is no duration, such as 20ms", text)
+			return reflect.Value{}, fmt.Errorf("%q is not a duration, such as 20ms", text)
 		}
 		return reflect.ValueOf(d), nil
 	case reflect.TypeFor[float64]():
 		rate, err := strconv.ParseFloat(text, 64)
 		if err != nil {
-			return reflect.Value{}, fmt.Errorf("%q is no rate, such as 0.3", text)
+			return reflect.Value{}, fmt.Errorf("%q is not a rate, such as 0.3", text)
 		}
 		return reflect.ValueOf(rate), nil
 	default:
-		return reflect.Value{}, errors.New("it is on or off, and has no rate")
+		return reflect.Value{}, errors.New("this fault is either on or off, and accepts no rate")
 	}
 }
 

@@ -70,8 +70,8 @@ type spec struct {
 // maxMembers is the largest number of members with which a simulated cluster may begin.
 const maxMembers = 9
 
-const specHelp = `  -members N     the cluster begins with so many, 1 to 9          (drawn by the seed)
-  -time D        faults happen for so long, in virtual time                    (6s)
+const specHelp = `  -members N     initial number of members, 1 to 9                (drawn by the seed)
+  -time D        duration of the faults, in virtual time                       (6s)
   -faults LIST   which faults happen                              (drawn by the seed)
                    drop,crash        only these
                    -crash,-burst     all but these
@@ -87,7 +87,7 @@ func (s *spec) register(set *flag.FlagSet) {
 
 func (s *spec) check(given map[string]bool) error {
 	if given["members"] && (s.members < 1 || s.members > maxMembers) {
-		return fmt.Errorf("-members %d: a cluster has 1 to %d", s.members, maxMembers)
+		return fmt.Errorf("-members %d: a cluster has 1 to %d members", s.members, maxMembers)
 	}
 	if given["time"] && s.duration <= 0 {
 		return errors.New("-time must be positive, as in -time 10s")
@@ -184,7 +184,7 @@ func (r *seedRange) Set(text string) error {
 	return nil
 }
 
-var errSeeds = errors.New("want a seed (7), a range (1-1000) or all from one on (1000-)")
+var errSeeds = errors.New("want a seed (7), a range (1-1000) or an open range (1000-)")
 
 // count returns the number of seeds, or 0 if the range has no end.
 func (r *seedRange) count() uint64 {

@@ -27,7 +27,7 @@ minutes.
   -groups N      groups                                         (10000)
   -near N        a host shares groups with the next N hosts only, and with as many
                  before it; 0 for any                           (0)
-  -seed N        places the groups                              (1)
+  -seed N        seed for group placement                       (1)
 `
 
 // roundsPerTick is the number of message deliveries in a tick of 50 ms. So a message takes 5 ms.
@@ -100,7 +100,7 @@ func hostsCommand(ctx context.Context, args []string, std streams) (int, error) 
 			std.complainf("raftsim: %d of %d groups have started\n", i+1, groups)
 		}
 	}
-	std.complainf("raftsim: waiting until all groups have leaders and rest\n")
+	std.complainf("raftsim: waiting until all groups have leaders and are idle\n")
 	if _, err := f.until(ctx, f.calm); err != nil {
 		return 0, err
 	}

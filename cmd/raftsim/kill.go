@@ -119,7 +119,7 @@ func (f *mutantFlags) killAll(ctx context.Context, std streams) (*killTable, err
 	if f.control == 0 || ctx.Err() != nil {
 		return table, nil
 	}
-	std.complainf("now the library as it is, %d seeds\n", f.control)
+	std.complainf("now testing the unmodified library, %d seeds\n", f.control)
 	table.Control = &kill{brokenCopy: brokenCopy{Name: "control", Change: "Nothing."}}
 	return table, b.with(ctx, mutants.Mutant{Name: "control"}, func(s simulator) error {
 		return f.simulate(ctx, s, table.Control, "-seeds", fmt.Sprintf("1-%d", f.control))
@@ -170,7 +170,7 @@ func judgeByTest(ctx context.Context, b *builder, m mutants.Mutant, k *kill) err
 		return err
 	}
 	if failed, err := b.failsTest(ctx, mutants.Mutant{Name: "control", Test: m.Test}, packages); failed || err != nil {
-		return errors.Join(err, fmt.Errorf("%s fails in the library as it is, too", m.Test))
+		return errors.Join(err, fmt.Errorf("%s fails in the unmodified library, too", m.Test))
 	}
 	k.By, k.Rule = "test", m.Test
 	return nil
@@ -185,7 +185,7 @@ func (f *mutantFlags) confirmCrash(ctx context.Context, b *builder, m mutants.Mu
 		var control kill
 		err := f.simulate(ctx, s, &control, "-seeds", fmt.Sprintf("1-%d", fewSeeds), fmt.Sprintf("-machine=%t", m.OfReplica()))
 		if control.Rule == crash {
-			return fmt.Errorf("the library as it is crashes, too: %s", control.Detail)
+			return fmt.Errorf("the unmodified library crashes, too: %s", control.Detail)
 		}
 		return err
 	})
@@ -286,7 +286,7 @@ func (f *mutantFlags) exploreNamed(ctx context.Context, s simulator, k *kill) er
 	if err := f.explore(ctx, s, k, k.Model, "-states", strconv.Itoa(modelStates)); err != nil || k.Explored != nil {
 		return err
 	}
-	return fmt.Errorf("its model %s does not find it", k.Model)
+	return fmt.Errorf("the mutant's model %s does not detect it", k.Model)
 }
 
 // explore calls "raftsim explore" of a broken copy, and stores a broken rule in k.
@@ -298,7 +298,7 @@ func (f *mutantFlags) explore(ctx context.Context, s simulator, k *kill, model s
 	}
 	r := reports[0]
 	if known, err := breaksHere(r.Files); known || err != nil {
-		return errors.Join(err, fmt.Errorf("model %s: %s in the library as it is, too", model, r.Violation.Rule))
+		return errors.Join(err, fmt.Errorf("model %s: %s in the unmodified library, too", model, r.Violation.Rule))
 	}
 	k.Explored = &explored{Model: model, Rule: string(r.Violation.Rule), Actions: r.Actions, States: r.States, Seconds: r.Seconds}
 	if !k.noticed() {
@@ -355,7 +355,7 @@ func (k *kill) how() string {
 func (k *kill) line() string {
 	name := k.Number + " " + k.Name
 	if len(k.FalseAlarms) > 0 {
-		name += fmt.Sprintf(" (not counted: seeds %v, in which the library as it is fails, too)", k.FalseAlarms)
+		name += fmt.Sprintf(" (not counted: seeds %v, in which the unmodified library fails, too)", k.FalseAlarms)
 	}
 	switch {
 	case k.Problem != "":

@@ -22,14 +22,14 @@ const (
 )
 
 const usage = `raftsim simulates clusters of raft members with faults, checks after every event
-that what Raft promises holds, and shows what went wrong.
+that Raft's guarantees hold, and shows what went wrong.
 
   raftsim run        simulate seeds, on all cores
   raftsim replay     print what happens in a run, event by event
-  raftsim view       make a page of a run, for the browser
+  raftsim view       render a run as an HTML page
   raftsim shrink     cut a failing run down to a short one
-  raftsim explore    look through all states of a small cluster
-  raftsim mutants    break the library on purpose, and see what finds it
+  raftsim explore    search all states of a small cluster
+  raftsim mutants    break the library on purpose, and see which check detects it
   raftsim hosts      stop one of many hosts with thousands of groups
 
 raftsim help run tells more about run, and so on.
@@ -40,7 +40,7 @@ A first simulation, and a minute of it:
 
 Exit status: 0 no rule was broken, 1 a rule was broken, 2 the command line is wrong
 or something outside of the simulation failed. Ctrl-C and SIGTERM stop and report
-what was covered, and the status is that of what was covered; once more, they stop
+the results so far, which also decide the exit status. A second signal exits
 at once.
 `
 

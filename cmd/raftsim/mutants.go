@@ -18,11 +18,11 @@ import (
 
 const mutantsUsage = `raftsim mutants builds broken copies of the library, simulates each until a rule is
 broken, and prints which checker noticed, as a table in Markdown. A copy that no
-checker notices survives. Last comes the library as it is: nothing may be noticed.
+checker notices survives. Finally, the unmodified library must pass all checks.
 
   raftsim mutants                     the table
   raftsim mutants -only 4,8,9         some rows, by number or name
-  raftsim mutants -others             copies that checkers were not tuned by
+  raftsim mutants -others             held-out copies, not used to tune the checkers
   raftsim mutants -all -list          what each copy breaks, without running any
 
   -only LIST     these only
@@ -33,17 +33,17 @@ checker notices survives. Last comes the library as it is: nothing may be notice
                  the first detection; -shrink is then 0 unless it is given
   -list          only describe the copies
   -for D         how long each is simulated                                      (60s)
-  -explore D     how long each is explored that is of the table or was not noticed,
+  -explore D     time limit for exploring each copy of the table, and each survivor,
                  0 for not at all; the model that a copy names has no limit      (60s)
-  -shrink D      how long a failure is cut down, 0 for not at all                (60s)
-  -parallel N    on so many cores                                        (all of them)
-  -control N     seeds of the library as it is, 0 for none                     (10000)
+  -shrink D      time limit for shrinking a failure, 0 to skip it                (60s)
+  -parallel N    number of cores to use                                  (all of them)
+  -control N     seeds for the unmodified library, 0 for none                  (10000)
   -root DIR      the source tree                       (the one around the directory)
   -out FILE      write the table there, too
   -json          the result as JSON, for programs
 
 The status is 1 if a copy survives that is not known to, if the model that a copy names
-does not find it, or if a copy cannot be tested. With -seeds, an interrupted run has 2.
+does not find it, or if a copy cannot be tested. With -seeds, it is 2 if interrupted.
 
 A run needs the source tree and the go tool, and leaves the tree as it is.
 `

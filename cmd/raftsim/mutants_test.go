@@ -193,7 +193,7 @@ func TestMutantsMustBeFoundByTheirModel(t *testing.T) {
 	m, _ := mutants.ByName("371")
 	b := &builder{dir: t.TempDir(), combined: process(t).Path, env: map[string]string{m.Number: asProgram + "=1"}}
 	f := &mutantFlags{seeds: 1, explored: time.Nanosecond, parallel: 1}
-	assert.EqualError(t, f.judge(t.Context(), b, m, &kill{brokenCopy: describeCopy(m)}), "its model permits-four does not find it")
+	assert.EqualError(t, f.judge(t.Context(), b, m, &kill{brokenCopy: describeCopy(m)}), "the mutant's model permits-four does not detect it")
 }
 
 func TestMutantsTakeNoErrorForADetection(t *testing.T) {

@@ -11,7 +11,7 @@ same run gives the same text, byte for byte.
 
   raftsim replay 7                         the run of a seed
   raftsim replay raftsim-failures/seed-7/schedule.txt
-  raftsim replay member-3.raftrec          what a member of yours did
+  raftsim replay member-3.raftrec          a recording of one of your members
 
 ` + sourceHelp + `
   -json          the trace as JSON, which replay and view read again

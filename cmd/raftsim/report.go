@@ -162,7 +162,7 @@ func (r *runReport) verdict() string {
 	}
 	switch n := len(r.Failures); {
 	case n == 1 && r.stuck:
-		return runs + ": one does not return"
+		return runs + ": one run hangs"
 	case n == 1:
 		return runs + ": one broke a rule"
 	case n > 1:

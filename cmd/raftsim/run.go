@@ -16,18 +16,18 @@ const runUsage = `raftsim run simulates a cluster for each of many seeds, on all
 first one in which a rule of Raft is broken.
 
   raftsim run -seed 7                 one run
-  raftsim run -seeds 1-1000           so many (the default)
+  raftsim run -seeds 1-1000           a range of seeds (the default)
   raftsim run -for 1m                 as many as a minute allows
 
   -seed N        this seed
   -seeds RANGE   these seeds: 1-1000, or 1000- with -for
-  -for D         begin no more seeds after so long
+  -for D         start no new seeds after this time
   -machine       run a state machine on packages replica and raftlog instead, with faults
                  of its own: the flags for members and faults have no effect then
-` + specHelp + `  -parallel N    on so many cores                                        (all of them)
-  -failures N    stop after so many failing seeds                                  (1)
-  -shrink D      how long to look for a shorter schedule that fails, 0 for not   (1m)
-  -out DIR       where to write what shows a failure                (raftsim-failures)
+` + specHelp + `  -parallel N    number of cores to use                                  (all of them)
+  -failures N    stop after N failing seeds                                        (1)
+  -shrink D      time limit for shrinking a failing schedule, 0 to skip it       (1m)
+  -out DIR       directory for failure reports                      (raftsim-failures)
                  with /dev/null, a failure is only reported
   -json          the result as JSON, for programs
 

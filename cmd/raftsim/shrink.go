@@ -11,7 +11,7 @@ import (
 )
 
 const shrinkUsage = `raftsim shrink cuts a failing run down to a short schedule that breaks the same rule,
-and writes what shows it: the schedule, its trace as text and as a page, a Go test.
+and writes a report: the schedule, its trace as text and as a page, a Go test.
 
   raftsim shrink 7                         the run of a seed
   raftsim shrink raftsim-failures/seed-7/schedule.txt
@@ -19,7 +19,7 @@ and writes what shows it: the schedule, its trace as text and as a page, a Go te
   7               the run of this seed; the flags of run say what is simulated
   FILE            a schedule
 
-  -for D         stop after so long                                            (1m)
+  -for D         time limit                                                    (1m)
   -out DIR       where to write                                 (raftsim-failures)
 ` + specHelp
 
@@ -36,7 +36,7 @@ func shrinkCommand(ctx context.Context, args []string, std streams) (int, error)
 	case limit <= 0:
 		return 0, errors.New("-for must be positive, as in -for 60s")
 	case src.schedule == nil:
-		return 0, fmt.Errorf("%s is no schedule: only a seed or a schedule can be shrunk", src.argument)
+		return 0, fmt.Errorf("%s is not a schedule: only a seed or a schedule can be shrunk", src.argument)
 	}
 	whole, err := src.schedule()
 	if err != nil {

@@ -26,7 +26,7 @@ type source struct {
 
 const sourceHelp = `  7               the run of this seed; the flags of run say what is simulated
   FILE            a schedule, a recording of package rafttest/record, or a trace
-                  as JSON; the content tells which
+                  as JSON; the format is detected automatically
 `
 
 // These are the first bytes of files that hold runs.
@@ -83,7 +83,7 @@ func openSeed(seed uint64, simulated *spec) *source {
 func openFile(path string) (*source, error) {
 	content, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("there is no file %s, and it is no seed", path)
+		return nil, fmt.Errorf("there is no file %s, and the argument is not a seed number", path)
 	}
 	if err != nil {
 		return nil, err

@@ -17,7 +17,7 @@ file and needs no network. Runs that pass are worth a look, too.
   raftsim view                             how Raft works: a short run without faults
   raftsim view 7                           the run of a seed
   raftsim view raftsim-failures/seed-7/schedule.txt
-  raftsim view member-3.raftrec            what a member of yours did
+  raftsim view member-3.raftrec            a recording of one of your members
 
 ` + sourceHelp + `
   -out FILE      where to write the page                        (its name, and .html)

@@ -122,6 +122,6 @@ func TestWatchdogShowsStackOfHangingSeed(t *testing.T) {
 		assert.Contains(t, out.String(), "raftsim.hanging.Apply ")
 		assert.Contains(t, out.String(), "sim.(*Sim).Run ")
 		assert.Contains(t, out.String(), "the same again: raftsim run -seed 1\n")
-		assert.Contains(t, out.String(), "1 run: one does not return\n")
+		assert.Contains(t, out.String(), "1 run: one run hangs\n")
 	})
 }

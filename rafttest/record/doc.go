@@ -16,15 +16,15 @@
 //
 // Trace turns a recording into a trace, which package trace shows as text or as a page.
 //
-// Everything that the core reads from outside is an input: the calls with their arguments, the
-// Config, the draws of Config.Rand, and the answers of the Storage. So a replay needs only the
-// file. Of the outputs, only digests and a few small values are recorded. They show whether a
-// replay has the same results.
+// Everything that the core reads from outside is an input: the calls with their arguments, the Config,
+// the random numbers from Config.Rand, and the results of Storage calls. So a replay needs only the
+// file. Of the outputs, only digests and a few small values are recorded. They show whether a replay
+// has the same results.
 //
-// Replay a recording with the version of this library that made it; Result.Library names that
-// version. Later versions can read the recording, too, but they may send other messages or draw
-// other random numbers. Replay stops at the first such difference. Trace reports the difference,
-// and then shows the effects that the following inputs have in the current version.
+// Replay a recording with the version of this library that made it; Result.Library names that version.
+// Newer versions can read the recording, too, but they may send other messages or draw other random
+// numbers. Replay stops at the first such difference. Trace reports the difference, and then shows the
+// effects that the following inputs have in the current version.
 //
 // A recording contains the proposals of clients and the contents of snapshots, so protect it
 // like the log. It grows without limit, by about as many bytes as the member receives. Begin a

@@ -10,7 +10,7 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// Kind says which method was called.
+// Kind identifies the RawNode method that a recorded [Input] called.
 type Kind uint8
 
 // The kinds of inputs. Recordings store these numeric values, so add new kinds only at the end.
@@ -61,7 +61,7 @@ func (k Kind) String() string {
 
 func (k Kind) isInput() bool { return k >= KindStart && k < numKinds }
 
-// Input is one call with its arguments.
+// Input is one recorded call of a RawNode method, with its arguments.
 type Input struct {
 	Kind Kind
 	// Config is the argument of KindStart, without Storage, Rand, Yield and Logger.

@@ -25,8 +25,9 @@ type options struct {
 	digests bool
 }
 
-// WithoutDigests omits the digests of Readys, errors and other results. Each digest takes nine
-// bytes. Without digests, a replay notices fewer differences.
+// WithoutDigests omits the digests (hashes) of Readys, errors and other results, which a replay
+// compares with its own results. Each digest takes nine bytes. Without digests, a replay notices fewer
+// differences.
 func WithoutDigests() Option { return func(o *options) { o.digests = false } }
 
 // New is like raft.NewRawNode(cfg), but the Node also records all its inputs in w, from the start
@@ -125,7 +126,8 @@ func (n *Node) Tick() {
 // TickN advances the clock by k ticks at once; see RawNode.TickN.
 func (n *Node) TickN(k int) { n.call(Input{Kind: KindTickN, Ticks: k}) }
 
-// Skip advances the clock by k ticks, but brings no election or heartbeat closer; see RawNode.Skip.
+// Skip advances the clock by k ticks, without advancing the election and heartbeat timers; see
+// RawNode.Skip.
 func (n *Node) Skip(k int) { n.call(Input{Kind: KindSkip, Ticks: k}) }
 
 // Campaign starts an election now; see RawNode.Campaign.
@@ -168,7 +170,7 @@ func (n *Node) Ready() (raft.Ready, error) {
 	return s.Ready, s.Err
 }
 
-// Advance acknowledges everything that was handed out; see RawNode.Advance.
+// Advance acknowledges all Readys returned so far; see RawNode.Advance.
 func (n *Node) Advance() { n.call(Input{Kind: KindAdvance}) }
 
 // AckAppend acknowledges writes; see RawNode.AckAppend.
@@ -176,8 +178,8 @@ func (n *Node) AckAppend(mark uint64) error {
 	return n.call(Input{Kind: KindAckAppend, Mark: mark}).Err
 }
 
-// TakeAcks returns held-back acknowledgements. Send them only after the current writes are durable;
-// see RawNode.TakeAcks.
+// TakeAcks returns the acknowledgement messages that are waiting for pending writes. Send them only
+// after the current writes are durable; see RawNode.TakeAcks.
 func (n *Node) TakeAcks() []*raftpb.Message { return n.call(Input{Kind: KindTakeAcks}).Ready.Messages }
 
 // AckApply acknowledges applied entries; see RawNode.AckApply.

@@ -18,9 +18,9 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// ErrFormat is matched by errors about files that are not recordings, are damaged, or were made
-// by a later version of this package. The message names the place and the reason.
-var ErrFormat = errors.New("record: not a recording that can be read")
+// ErrFormat is matched by errors about files that are not recordings, are corrupt, or were made by a
+// newer version of this package. The message names the place and the reason.
+var ErrFormat = errors.New("record: invalid or unsupported recording")
 
 type record struct {
 	kind Kind
@@ -100,7 +100,7 @@ func (r *reader) readBlock() error {
 	case n == 0 && err != nil:
 		return r.cut(err)
 	case n <= 0 || size == 0:
-		return r.damaged("the length of a block is %x", head)
+		return r.damaged("the length of a block is invalid: %x", head)
 	case size > maxBlock:
 		return r.damaged("a block of %d bytes is larger than %d", size, maxBlock)
 	}
@@ -200,7 +200,7 @@ func (r *reader) decodeInput(rec *record) {
 	case KindTick:
 		n := f.uint()
 		if n < 1 || n > maxRun {
-			f.fail("a record of %d ticks", n)
+			f.fail("an invalid record of %d ticks", n)
 		}
 		in.Ticks = int(n)
 	case KindTickN, KindSkip:
@@ -308,7 +308,7 @@ func number[T uint64 | int64](f *fields, decode func([]byte) (T, int)) T {
 func (f *fields) count() int {
 	v := f.int()
 	if v < math.MinInt || v > math.MaxInt {
-		f.fail("a number of %d is too large for this machine", v)
+		f.fail("a number of %d is too large for this platform", v)
 		return 0
 	}
 	return int(v)

@@ -60,12 +60,12 @@ func (e *DifferenceError) Error() string {
 	return fmt.Sprintf("record: input %d, %v: %s", e.Step.Number, e.Step.Input, e.Detail)
 }
 
-// Replay repeats a recording. It creates the member with a Storage and a Rand that give the recorded
-// answers, and passes the recorded inputs to the member. After each input, it calls visit, if visit
-// is not nil. It stops at the first effect that differs from the recording.
+// Replay repeats a recording. It creates the member with a Storage and a Rand that return the recorded
+// values, and passes the recorded inputs to the member. After each input, it calls visit, if visit is
+// not nil. It stops at the first effect that differs from the recording.
 //
 // Replay returns a *DifferenceError if an effect differs, an error that matches ErrFormat if the
-// recording is damaged, and r's error if reading fails. A truncated recording is not an error: see
+// recording is corrupt, and r's error if reading fails. A truncated recording is not an error: see
 // Result.Truncated.
 //
 // Replay needs as much memory as the recorded member did, plus an amount for reading that depends on

@@ -25,7 +25,7 @@ import (
 // The log in the trace may lack entries from before the first recorded start. The recording contains
 // such an entry only if the member has read it from its storage.
 //
-// Trace returns the same errors as Replay. If the recording is damaged, the trace ends there.
+// Trace returns the same errors as Replay. If the recording is corrupt, the trace ends there.
 //
 // If the member behaves differently from the recording, the trace shows the first difference:
 //   - as a violation, if the same version of the library made the recording;

@@ -28,9 +28,9 @@
 //	bootstrap n                     add the members 1 to n by RawNode.Bootstrap: the log holds the
 //	                                configuration, so that others can join
 //	add id [voters=(i, ...)] [learners=(i, ...)] [log=(term, ...)] [term=t] [vote=i] [commit=i]
-//	                                add a member with these data on disk. Without any, it waits
+//	                                add a member with this data on disk. Without any, it waits
 //	                                for a leader
-//	crash id [wipe]                 stop a member, which loses all data that are not stored; with
+//	crash id [wipe]                 stop a member, which loses all data that is not stored; with
 //	                                wipe, it also loses its disk
 //	restart id
 //	compact id [keep=n]             take a snapshot of the applied state, and remove the applied

@@ -166,8 +166,8 @@ func (sub *subject) testAfterCalls(t testing.TB, kind crashKind) {
 func (sub *subject) testSnapshotData(t testing.TB, _ crashKind) {
 	for _, size := range []int{smallData, largeData} {
 		if !sub.returnsData(t, size) {
-			t.Skipf("not checked: Save refuses a snapshot with %d arbitrary bytes of Data, or Snapshot does not return them. "+
-				"That is correct only if your program keeps them elsewhere, or parses them", size)
+			t.Skipf("not checked: Save refuses a snapshot with %d arbitrary bytes of Data, or Snapshot does not return the Data. "+
+				"That is correct only if your application keeps the Data elsewhere, or parses it", size)
 		}
 		sub.try(t, func(tr *trial) {
 			w := receivedSnapshot(tr, 5)

@@ -117,7 +117,8 @@ func (s saved) afterTorn(w write, got state) (saved, *rule.Finding) {
 	commit := got.hard.GetCommit()
 	switch {
 	case got.last() < kept:
-		return s, breach(rule.WriteOrder, "the log ends at %d, but was saved up to %d: keep old data until their replacement is durable", got.last(), s.last())
+		return s, breach(rule.WriteOrder, "the log ends at %d, but was saved up to %d: "+
+			"keep old data until its replacement is durable", got.last(), s.last())
 	case got.within(left.entryLog) != nil:
 		return s, breach(rule.WriteOrder, "the log is neither the old one nor a prefix of the new one: %v", got.within(next.entryLog))
 	case w.snap != nil && got.snapIndex() == next.start && got.start != next.start:

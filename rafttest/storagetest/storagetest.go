@@ -11,8 +11,8 @@
 //
 // The more interfaces the adapter implements, the more Run can find. The example implements all four.
 //
-//   - [Store]: wrong answers, errors and limits.
-//   - [Reopener]: data that are lost at a restart, including those of a snapshot.
+//   - [Store]: wrong results, errors and limits.
+//   - [Reopener]: data that is lost at a restart, including snapshot data.
 //   - [PowerLoser]: missing syncs, also in a compaction and at start.
 //   - [Interrupter]: a wrong order of writes, torn writes, and ignored errors.
 //
@@ -60,8 +60,8 @@ type Store interface {
 	// raft.ErrSnapOutOfDate. It is also an error if the new entries would leave a gap in the log.
 	// After these errors, nothing has changed.
 	//
-	// Save must sync, as for a Ready with MustSync. A store may keep a snapshot's Data elsewhere. But
-	// if Snapshot returns them, it must do so after a crash too.
+	// Save must sync, as for a Ready with MustSync. A store may keep a snapshot's Data elsewhere. But if
+	// Snapshot returns the Data, it must do so after a crash too.
 	Save(snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *raftpb.HardState) error
 
 	// CreateSnapshot records that the state machine has applied the committed entries up to index
@@ -78,7 +78,7 @@ type Store interface {
 	Compact(i uint64) error
 }
 
-// Reopener is a Store whose data survive the end of the process.
+// Reopener is a Store whose data survives the end of the process.
 type Reopener interface {
 	Store
 	// Reopen abandons the store without closing it, as a crash does, and opens it again. All
@@ -87,7 +87,7 @@ type Reopener interface {
 }
 
 // PowerLoser is a Store that distinguishes two kinds of crashes. If the process ends, the operating
-// system keeps all written data, synced or not. If power fails, only synced data are left.
+// system keeps all written data, synced or not. If power fails, only synced data is left.
 //
 // A store must sync its files when it is opened, before it returns any data. The previous process
 // may have ended between a write and its sync, so a power failure could still lose that write. But a
@@ -99,16 +99,16 @@ type PowerLoser interface {
 	// Restart opens the store again, as after the end of the process. The receiver is not used
 	// afterwards.
 	Restart() (Store, error)
-	// LosePower is like Restart, but first drops all data that were not synced.
+	// LosePower is like Restart, but first drops all unsynced data.
 	LosePower() (Store, error)
 }
 
-// Interrupter is a Store whose process can end in the middle of a call. Run crashes it after each
+// Interrupter is a Store that can simulate a crash in the middle of a call. Run crashes it after each
 // step of Save, CreateSnapshot and Compact. If it is also a PowerLoser, Run cuts power there too.
 //
 // An interrupted Save may leave nothing, everything, or a prefix in this order: snapshot, entries,
-// hard state. A call that returns nil counts as complete. If your program repairs the store at start,
-// for example by removing a log that a snapshot has replaced, the adapter must do so too.
+// hard state. A call that returns nil counts as complete. If your application repairs the store at
+// start, for example by removing a log that a snapshot has replaced, the adapter must do so too.
 type Interrupter interface {
 	Reopener
 	// FailAfter lets n more steps succeed. A step is a change of the disk, such as a write, a sync,
@@ -117,23 +117,25 @@ type Interrupter interface {
 	//
 	// Run makes one more call, and then calls Reopen or LosePower. Both must end the failures.
 	//
-	// After a failed sync, a disk may show data that never become durable. So Run follows that Reopen
-	// with a power failure only if the error wraps an fs.PathError that names another step, as the
-	// errors of raftlog/memfs do.
+	// After a failed sync, reads may return data that never becomes durable. So Run simulates a power
+	// failure after that Reopen only if it knows that the failed step was not a sync: the error must wrap
+	// an fs.PathError that names another operation, as the errors of raftlog/memfs do.
 	FailAfter(n int)
 }
 
 // The reasons for skipped checks.
 const (
 	earlierFailure = "not checked: fix the failure above first"
-	noReopener     = "not checked: the store is no storagetest.Reopener, so it may lose any data in a crash"
-	noPowerLoser   = "not checked: the store is no storagetest.PowerLoser; unless Reopen drops unsynced data, a missing sync goes unnoticed"
-	noInterrupter  = "not checked: the store is no storagetest.Interrupter, so torn writes and a wrong order of writes go unnoticed"
+	noReopener     = "not checked: the store does not implement storagetest.Reopener, so it may lose any data in a crash"
+	noPowerLoser   = "not checked: the store does not implement storagetest.PowerLoser; unless Reopen drops unsynced data, " +
+		"a missing sync goes unnoticed"
+	noInterrupter = "not checked: the store does not implement storagetest.Interrupter, " +
+		"so torn writes and a wrong order of writes go unnoticed"
 )
 
-// Run tests an implementation of Store, in subtests. Each call of open must return a new, empty
-// store. If the stores implement Reopener, PowerLoser or Interrupter, Run also tests which data
-// survive a crash. Otherwise it skips those subtests, and go test -v shows why.
+// Run tests an implementation of Store, in subtests. Each call of open must return a new, empty store.
+// If the stores implement Reopener, PowerLoser or Interrupter, Run also tests which data survives a
+// crash. Otherwise it skips those subtests, and go test -v shows why.
 func Run(t *testing.T, open func(t *testing.T) Store) {
 	t.Helper()
 	for _, c := range cases {

@@ -84,7 +84,7 @@ func (tr *trial) crash(kind crashKind) {
 func (tr *trial) crashInside(c call, steps int, kind crashKind) (interrupted bool) {
 	s, ok := tr.store.(Interrupter)
 	if !ok {
-		tr.t.Skipf("not checked: the reopened store, a %T, is no Interrupter", tr.store)
+		tr.t.Skipf("not checked: the reopened store, a %T, does not implement Interrupter", tr.store)
 	}
 	before := tr.read(rule.ReadBack).String()
 	tr.overwrote = tr.saved.isOverwrite(c)

@@ -14,7 +14,8 @@ import (
 	"time"
 )
 
-// Trace is one run. Events are in the order in which they happened.
+// Trace is the event history of one simulated or recorded run. Events are in the order in which they
+// happened.
 type Trace struct {
 	// Title names the run in one line.
 	Title string `json:"title"`
@@ -146,7 +147,7 @@ type Message struct {
 	CopyOf int `json:"copyOf,omitempty"`
 }
 
-// Violation describes a broken rule, and the places to look at.
+// Violation describes a broken rule, and the members, entries and messages involved.
 type Violation struct {
 	// Rule is the name of the rule. Detail says which values broke it, in one or more lines.
 	Rule   string `json:"rule"`
@@ -160,7 +161,7 @@ type Violation struct {
 	Messages []int    `json:"messages,omitempty"`
 }
 
-// Cell is the place of an entry: an index in the log of a member.
+// Cell identifies a log entry: an index in the log of a member.
 type Cell struct {
 	Member uint64 `json:"member"`
 	Index  uint64 `json:"index"`

@@ -38,8 +38,9 @@ const (
 	// advances the clock of Member at once by all ticks that it has missed, and N more.
 	ActPause
 	ActResume
-	// ActRestart restarts Member from its disk. N is a sum of the options RestartOtherPreVote (1)
-	// and RestartEmpty (2).
+	// ActRestart restarts Member from its disk. N is a sum of options: 1 inverts Setup.DisablePreVote and
+	// turns Setup.FollowerCommit off until the next restart; 2 first erases the disk, which is allowed
+	// only for a removed member.
 	ActRestart
 	// ActStart starts Member for the first time, with an empty disk.
 	ActStart
@@ -47,13 +48,15 @@ const (
 	ActStop
 	// ActLose destroys the disk of Member, which must be down. This id is never started again.
 	ActLose
-	// ActCorrupt damages the entry at index N on the disk of Member. Reading the entry then fails.
+	// ActCorrupt corrupts the entry at index N on the disk of Member. Reading the entry then fails.
 	ActCorrupt
-	// ActPropose proposes Data at Member. If N is 1, only a leader of Member's term may append it.
+	// ActPropose proposes Data at Member. If N is 1, the proposal is valid only in Member's current term,
+	// as with RawNode.ProposeIn.
 	ActPropose
 	// ActRead asks Member for a linearizable read. Data is passed to StateMachine.Query.
 	ActRead
-	// ActChange proposes Change at Member. If N is 1, only a leader of Member's term may append it.
+	// ActChange proposes the configuration change Change at Member. If N is 1, the proposal is valid only
+	// in Member's current term, as with RawNode.ProposeConfChangeIn.
 	ActChange
 	// ActTransfer asks Member for a transfer of leadership to Target.
 	ActTransfer

@@ -29,7 +29,8 @@ const (
 	// CommittedIsDurable: the entries that a leader commits are on the disks of a quorum. The
 	// entries that a member applies are on its own disk.
 	CommittedIsDurable Rule = "committed is durable"
-	// OnlyGrows: the term, the commit index, the applied index and Match never decrease.
+	// OnlyGrows: the term, the commit index, the applied index and the leader's match index for each
+	// follower never decrease.
 	OnlyGrows Rule = "only grows"
 	// MatchTruth: a follower has all entries that it acknowledges, and all that the leader believes
 	// it to have. These entries are on its disk, and equal to the leader's.
@@ -53,15 +54,18 @@ const (
 	LeaseExclusivity Rule = "lease exclusivity"
 	// ReadsAreFresh: a read sees all entries committed before its request (thesis §6.4).
 	ReadsAreFresh Rule = "reads are fresh"
-	// ReadsAreConfirmed: without a lease, a leader answers another member's read only if a quorum
-	// confirms that it leads: itself, that member, and those that have answered a heartbeat since.
+	// ReadsAreConfirmed: without a lease, a leader responds to another member's read request only after a
+	// quorum has confirmed its leadership. The leader itself, the requesting member, and the members that
+	// have responded to a heartbeat since the request count toward that quorum.
 	ReadsAreConfirmed Rule = "reads are confirmed"
-	// ReadsAreAnsweredOnce: every answer to a read belongs to a read that waits for it.
+	// ReadsAreAnsweredOnce: every read result belongs to a read request that is still pending.
 	ReadsAreAnsweredOnce Rule = "reads are answered once"
-	// ReadKeysAreNew: a member never uses the same key for two read requests, not even if it was
-	// removed and has returned with an empty disk.
+	// ReadKeysAreNew: a member never uses the same key (the identifier that matches a response to its
+	// request) for two read index requests, not even if it was removed and has returned with an empty
+	// disk.
 	ReadKeysAreNew Rule = "read keys are new"
-	// Linearizability: a single machine could have given the same answers to the clients.
+	// Linearizability: the history of client operations is linearizable, that is, a single server could
+	// have given the same responses.
 	Linearizability Rule = "linearizability"
 	// LeaderIsFollowed: a member follows a leader of its term that sends it a message (§5.2).
 	LeaderIsFollowed Rule = "a leader is followed"
@@ -71,9 +75,10 @@ const (
 	// VotersWait: a member that has voted for another member does not campaign by its own timer
 	// within the minimum election timeout (§5.2).
 	VotersWait Rule = "voters wait"
-	// AnswersFit: a heartbeat response has the context and the epoch of the heartbeat. If a member
-	// is removed and added again, the leader gives it a new epoch. Once the member knows the new
-	// epoch, it ignores messages with the old one.
+	// AnswersFit: a heartbeat response has the context and the epoch of the heartbeat. The epoch
+	// (Message.Epoch) is a number by which the leader recognizes messages from before a member's removal.
+	// If a member is removed and added again, the leader gives it a new epoch. Once the member knows the
+	// new epoch, it ignores messages with the old one.
 	AnswersFit Rule = "answers fit"
 	// LeaderIsTold: the library reports each change of leader, and each change of a member's role.
 	LeaderIsTold Rule = "who leads is told"
@@ -111,12 +116,12 @@ const (
 	Convergence Rule = "convergence"
 	// Progress: after faults end, new writes and reads succeed.
 	Progress Rule = "progress"
-	// Calm: a cluster at rest sends few messages.
+	// Calm: an idle cluster sends few messages.
 	Calm Rule = "calm"
-	// ReadsAreAnswered: every read gets an answer or an error.
+	// ReadsAreAnswered: every read gets a result or an error.
 	ReadsAreAnswered Rule = "reads are answered"
-	// TransfersSucceed: in a cluster at rest, a transfer to a running voter makes it the leader,
-	// and the caller learns the result (thesis §3.10). In any cluster, the reported result of a
+	// TransfersSucceed: in an idle, healthy cluster, a leadership transfer to a running voter makes it the
+	// leader, and the caller learns the result (thesis §3.10). In any cluster, the reported result of a
 	// transfer is correct, and only voters get MsgTimeoutNow.
 	TransfersSucceed Rule = "transfers succeed"
 	// AckedWritesSurvive: no acknowledged command is lost.

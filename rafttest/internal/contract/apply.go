@@ -12,7 +12,7 @@ func (t *Tester) twins(s script) []finding {
 	defer a.close()
 	b := t.start()
 	defer b.close()
-	const where = "in one of two copies of the machine"
+	const where = "in one of two copies of the state machine"
 	var noise []finding // from New, such as a time or an id in the header of a snapshot
 	var kept borrowed
 	for n := 0; ; n++ {
@@ -44,7 +44,7 @@ func (t *Tester) twins(s script) []finding {
 		if !Equal(first, second) {
 			values := show(first) + " and " + show(second) + Where(second, first)
 			c := clockOrChance(fmt.Sprint(differences(takeApart(resultRoot, first, nil), takeApart(resultRoot, second, nil))))
-			stop(c, n, "the command %s leads to different %s in two copies of the machine: %s", show(cmd.value), what, values)
+			stop(c, n, "the command %s leads to different %s in two copies of the state machine: %s", show(cmd.value), what, values)
 		}
 	}
 }

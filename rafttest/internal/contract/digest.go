@@ -54,7 +54,7 @@ func (t *Tester) studyDigests() *finding {
 func (t *Tester) noteBlankSnapshots(want, have snapshot, where string) {
 	if !t.habits.digests && !t.digestsStudied && !bytes.Equal(want.data, have.data) {
 		t.digestsStudied = true
-		t.unequal = &finding{cause: digestDiffers, example: where + ", the bytes of a new machine are " + contrast(want.data, have.data)}
+		t.unequal = &finding{cause: digestDiffers, example: where + ", the bytes of a new state machine are " + contrast(want.data, have.data)}
 	}
 }
 
@@ -113,9 +113,9 @@ func (t *Tester) digestsAgree(s script) []finding {
 	restored.mustDigest(last, "in "+restoredCopy+" and applies more commands")
 	twin := t.start(s.commands...)
 	defer twin.close()
-	twin.mustDigest(last, "in another copy of the machine")
+	twin.mustDigest(last, "in another copy of the state machine")
 	twin.restore(taken)
-	twin.mustDigest(want, "in a used machine that restores a snapshot")
+	twin.mustDigest(want, "in a used state machine that restores a snapshot")
 	return nil
 }
 

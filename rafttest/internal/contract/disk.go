@@ -74,7 +74,7 @@ func (t *Tester) restart(s script, k crash) []finding {
 	c.applied = kept
 	model := t.start(s.commands[:kept]...)
 	defer model.close()
-	who := fmt.Sprintf("a machine that crashes %s, and then reports the index %d", k.when, index)
+	who := fmt.Sprintf("a state machine that crashes %s, and then reports the index %d", k.when, index)
 	list := t.compare(model.snapshot(), c.snapshot(), sameMeaning)
 	if example := c.behavesLike(model, s.commands[kept:min(k.applied+4, len(s.commands))]); example != "" {
 		stop(k.blame, k.applied, "%s, %s%s", who, example, firstOf(list))
@@ -104,7 +104,8 @@ func (t *Tester) crashAfterRestore(s script) []finding {
 	}))
 	defer c.close()
 	index := c.storedIndex()
-	who := fmt.Sprintf("a machine at the index %d that restores a snapshot for the index %d, crashes before Commit, and then reports the index %d", before, after, index)
+	who := fmt.Sprintf("a state machine at the index %d that restores a snapshot for the index %d, crashes before Commit, "+
+		"and then reports the index %d", before, after, index)
 	var model *instance
 	switch int(index) {
 	case 0:

@@ -31,15 +31,15 @@ type cause struct {
 }
 
 var (
-	commandChanges = cause{OfApply, "A command does not arrive as it was given: use types and values that its encoding keeps"}
+	commandChanges = cause{OfApply, "A command is changed by encoding and decoding it: use types and values that its encoding preserves"}
 	applyPanics    = cause{OfApply, "Apply panics, which stops every member: to refuse a command, return a result that says so"}
 	readPanics     = cause{OfApply, "Read panics: it must work in every state, also before the first command and after Restore"}
 	clock          = cause{OfApply, "Apply reads the clock, which differs between members and when the log is replayed: " +
 		"let the caller put the time into the command"}
-	chance = cause{OfApply, "The machine depends on the order of a map, on chance, or on state that its copies share: " +
+	chance = cause{OfApply, "The state machine depends on the order of a map, on randomness, or on state that its copies share: " +
 		"sort the keys before you range over a map, let the caller put random numbers into the command, and keep no state in global variables"}
-	stateShared    = cause{OfApply, "The copies of the machine share state, such as a global variable: keep all state in the value that New creates"}
-	sameMachine    = cause{OfApply, "New returns the same machine each time, so all members share one state: create a machine in each call"}
+	stateShared    = cause{OfApply, "The copies of the state machine share state, such as a global variable: keep all state in the value that New creates"}
+	sameMachine    = cause{OfApply, "New returns the same state machine each time, so all members share one state: create a state machine in each call"}
 	commandWritten = cause{OfApply, "Apply changes the bytes of a command, which belong to the log: copy them before you change or keep them"}
 	resultShared   = cause{OfApply, "A result shares memory with the state, so later commands change it while its caller uses it: return a copy"}
 	readWrites     = cause{OfApply, "A read changes the state, but only on the member that serves it: make that change in Apply, or not at all"}
@@ -48,25 +48,25 @@ var (
 	fieldMissing  = cause{OfSnapshot, "A field is missing from the snapshot: write it in Snapshot and set it in Restore " +
 		"(json and gob leave out unexported fields)"}
 	typeChanges  = cause{OfSnapshot, "A value changes its type on its way through the snapshot's encoding: give it a concrete type instead of any"}
-	stateAltered = cause{OfSnapshot, "A part of the state does not come back from the snapshot as it was: " +
+	stateAltered = cause{OfSnapshot, "A part of the state differs after it is restored from a snapshot: " +
 		"Snapshot must write all of it, and Restore must read it without loss"}
 	snapshotShared = cause{OfSnapshot, "The snapshot shares memory with the live state, which Apply changes while the snapshot is written: " +
 		"copy maps, slices and all that pointers refer to before Snapshot returns"}
-	lockKept = cause{OfSnapshot, "Snapshot keeps a lock that its function does not release, so the machine hangs: " +
+	lockKept = cause{OfSnapshot, "Snapshot keeps a lock that the returned function does not release, so the state machine hangs: " +
 		"copy the state, and unlock before Snapshot returns"}
 	restoreMerges = cause{OfSnapshot, "Restore keeps a part of the old state: clear all of it first, or decode into a new value " +
 		"(json and gob add to what is there)"}
-	positionKept = cause{OfSnapshot, "The state depends on the position that At gives before Restore, which differs between members: " +
+	positionKept = cause{OfSnapshot, "The state depends on the log position passed to At before Restore, which differs between members: " +
 		"use the position only in Apply, and take the whole state from the snapshot"}
 
-	digestFails   = cause{OfSnapshot, "A digest cannot be computed: Digest and its function must work in every state"}
+	digestFails   = cause{OfSnapshot, "A digest cannot be computed: Digest and the function that it returns must work in every state"}
 	digestWrites  = cause{OfSnapshot, "Digest changes the state, but a member that restores a later snapshot never calls it: only read in Digest"}
-	digestDiffers = cause{OfSnapshot, "Equal states give different digests, so Verify reports a difference that is none: " +
-		"sort the keys before you range over a map, and leave out the time and all that members may differ in"}
+	digestDiffers = cause{OfSnapshot, "Equal states give different digests, so Verify reports a false divergence: " +
+		"sort the keys before you range over a map, and leave out the time and anything else that may differ between members"}
 	digestShared = cause{OfSnapshot, "The digest shares memory with the live state, which Apply changes while the digest is written: " +
 		"copy maps, slices and all that pointers refer to before Digest returns"}
 
-	diskFails     = cause{OfDisk, "The machine cannot be opened or stored: New, Applied, Commit and Sync must work, also after a crash"}
+	diskFails     = cause{OfDisk, "The state machine cannot be opened or stored: New, Applied, Commit and Sync must work, also after a crash"}
 	appliedWrong  = cause{OfDisk, "Applied does not return the index of the last Commit: store that index in Commit, and read it from the disk"}
 	batchesMatter = cause{OfDisk, "The results depend on when Commit is called, which differs between members: " +
 		"Apply must see the changes of all earlier commands, also before their Commit"}

@@ -2,7 +2,7 @@ package contract
 
 import "slices"
 
-const restoredCopy = "a machine that restores a snapshot"
+const restoredCopy = "a state machine that restores a snapshot"
 
 // roundTrip restores a snapshot in a new machine, which must continue like the original.
 func (t *Tester) roundTrip(s script) (found []finding) {

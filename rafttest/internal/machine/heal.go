@@ -83,16 +83,16 @@ func (r *machineRun) checkStalledLeader(g *machineGroup) {
 			r.serve(follower) // maybe again: a member refuses commands for a moment after its disk was full
 		}
 		return g.truth.last() > before
-	}, "apply a command while the machine of its leader hangs")
+	}, "apply a command while the state machine of its leader hangs")
 	since := r.now // the last step at which it led
 	r.waitUntil(func() bool {
 		if stalled.sim.View().Lead == stalled.host.id {
 			since = r.now
 		}
 		return r.now > since+200*stepsPerTick
-	}, "take the leadership from a member whose machine has stalled")
+	}, "take the leadership from a member whose state machine has stalled")
 	stalled.hangsUntil = 0
-	r.waitUntil(r.atRest, "come to rest after a machine had stalled")
+	r.waitUntil(r.atRest, "come to rest after a state machine had stalled")
 }
 
 // serve sends a member a command that is not in the plan.

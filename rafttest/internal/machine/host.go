@@ -132,12 +132,12 @@ func (r *machineRun) checkRemoved(h *machineHost) error {
 			continue
 		}
 		if slices.Contains(left, m.group.id) {
-			r.fail(Recovers, "%v has data on its host again after they were removed", m)
+			r.fail(Recovers, "%v has data on its host again after it was removed", m)
 		}
 		o := r.options(m)
 		o.Join = false
 		if _, err := h.sim.Start(o); !errors.Is(err, replica.ErrRemoved) {
-			r.fail(Recovers, "%v can start again, although its data were removed: %v", m, err)
+			r.fail(Recovers, "%v can start again, although its data was removed: %v", m, err)
 		}
 	}
 	return err

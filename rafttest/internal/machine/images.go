@@ -161,10 +161,10 @@ func (r *machineRun) revert(h *machineHost, how uint64, mute int) {
 	}
 	r.cut[pair] = r.now + mute
 	r.startFromImage(h)
-	r.waitUntil(func() bool { return r.watchImage(h) }, "end a host that runs on an older copy of its disk")
+	r.waitUntil(func() bool { return r.watchImage(h) }, "stop a host that runs on an older copy of its disk")
 	r.crash(h, true, noTimeout)
 	if _, err := simhost.Open(r.machines, r.hostOptions(h)); !errors.Is(err, raft.ErrDataLoss) {
-		r.fail(OneHistory, "host %d starts again, although it has ended on an older copy of its disk: %v", h.id, err)
+		r.fail(OneHistory, "host %d starts again, although it has stopped on an older copy of its disk: %v", h.id, err)
 	}
 	for _, m := range h.members {
 		m.startAt = 0

@@ -111,7 +111,7 @@ func (r *machineRun) startedAfterLoss(m *machineMember, err error) error {
 	case !m.lost.keptMachine:
 		return err
 	case err == nil:
-		r.fail(OneHistory, "%v starts with an empty log, although its machine has applied entries", m)
+		r.fail(OneHistory, "%v starts with an empty log, although its state machine has applied entries", m)
 	case !errors.Is(err, replica.ErrConfig):
 		return err
 	}
@@ -165,7 +165,7 @@ func (r *machineRun) mend() {
 	}
 	for _, g := range r.groups {
 		for _, m := range g.members {
-			r.waitUntil(func() bool { return !m.alone() || m.lost.refusals > 0 || m.absent() || !g.expects(m) }, "end a second cluster of a lost founder")
+			r.waitUntil(func() bool { return !m.alone() || m.lost.refusals > 0 || m.absent() || !g.expects(m) }, "stop a second cluster, bootstrapped by an initial member that lost its disk")
 		}
 	}
 	r.mending = true

@@ -200,7 +200,7 @@ func (r *machineRun) checkEnded(m *machineMember) {
 	case errors.Is(err, raft.ErrDataLoss) && m.host.image.runs():
 		m.startAt = noTimeout
 	case !errors.Is(err, replica.ErrClosed) || !m.stopped:
-		r.fail(Recovers, "%v has ended: %v", m, err)
+		r.fail(Recovers, "%v has stopped: %v", m, err)
 	}
 	m.group.truth.ended(m, nil)
 	m.close()

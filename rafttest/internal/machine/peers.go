@@ -315,7 +315,7 @@ func (r *peersRun) enter(s *peerServer, cluster uint64) {
 	g := r.clusters[cluster]
 	if g == nil {
 		if s.sawCluster {
-			r.fail(OneHistory, "%v founds a cluster, although it has seen another one at its Peers since its start", s)
+			r.fail(OneHistory, "%v bootstraps a cluster, although it has seen another one at its Peers since its start", s)
 		}
 		g = &machineGroup{}
 		r.addGroup(g)

@@ -38,7 +38,7 @@ func (r *machineRun) checkSettled(g *machineGroup) {
 		r.host(id).startAt = r.now
 	}
 	isDown := func(id uint64) bool { return g.member(id).sim == nil }
-	r.waitUntil(func() bool { return !slices.ContainsFunc(left, isDown) }, "restart after a change of the members")
+	r.waitUntil(func() bool { return !slices.ContainsFunc(left, isDown) }, "restart after a membership change")
 	if r.failure != nil {
 		return
 	}
@@ -48,7 +48,7 @@ func (r *machineRun) checkSettled(g *machineGroup) {
 			e.what, e.other, e.member, unaware, v.Voters)
 	}
 	if 2*len(left) > len(v.Voters) {
-		r.waitUntil(func() bool { return g.newest().Lead != 0 }, "replace a leader that is lost just after a change of the members")
+		r.waitUntil(func() bool { return g.newest().Lead != 0 }, "replace a leader that is lost just after a membership change")
 	}
 }
 
@@ -116,6 +116,6 @@ func (r *machineRun) changeAndSettle(m *machineMember, e machineEvent) (index ui
 		}
 		returned = err == nil
 		return done
-	}, "settle a change of the members")
+	}, "settle a membership change")
 	return index, returned
 }

@@ -32,7 +32,7 @@ func (r *machineRun) askState(c *machineClient, e machineEvent) bool {
 	default:
 		var err error
 		if c.state, err = r.backup(e.other); err != nil {
-			r.fail(SnapshotIsWhole, "a new machine cannot write a snapshot: %v", err)
+			r.fail(SnapshotIsWhole, "a new state machine cannot write a snapshot: %v", err)
 			return false
 		}
 		t.restores = append(t.restores, c)
@@ -93,7 +93,7 @@ func (t *machineTruth) execute(c replicasim.Copy, e *trueEntry) any {
 	if e.restore != nil {
 		c.At(e.Index, e.Term)
 		if err := c.Restore(bytes.NewReader(e.restore.state)); err != nil {
-			t.r.fail(SnapshotIsWhole, "the machine cannot restore %s: %v", show(e.restore.state), err)
+			t.r.fail(SnapshotIsWhole, "the state machine cannot restore %s: %v", show(e.restore.state), err)
 		}
 	}
 	return nil

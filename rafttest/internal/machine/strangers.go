@@ -133,7 +133,7 @@ func (r *machineRun) checkBelongs(m *machineMember) {
 	r.checkAlarm(m, v.Diverged)
 	for _, id := range v.Voters {
 		if voter := g.member(id); voter != nil && !voter.founder && voter.applied == 0 {
-			r.fail(Recovers, "%v has become a voter before its machine has applied anything", voter)
+			r.fail(Recovers, "%v has become a voter before its state machine has applied anything", voter)
 		}
 	}
 }

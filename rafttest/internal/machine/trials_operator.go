@@ -195,7 +195,7 @@ func (r *trialsRun) tryRoll(g *machineGroup, e machineEvent) {
 			}
 		}
 		if m.sim.Applied() < known {
-			r.failIn(g, TrueStatus, "%v is ready, although it lacks the entry at %d, which was answered before its start", m, known)
+			r.failIn(g, TrueStatus, "%v is ready, although it lacks the entry at %d, which was acknowledged before its start", m, known)
 		}
 	}
 	r.lasting = nil

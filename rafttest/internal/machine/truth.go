@@ -148,7 +148,7 @@ func (t *machineTruth) ended(m *machineMember, err error) {
 			continue
 		}
 		if err == nil {
-			t.r.fail(AppliedOnce, "%v has ended without an answer to %s", m, c.describe())
+			t.r.fail(AppliedOnce, "%v has stopped without a response to %s", m, c.describe())
 		}
 		c.over, c.err = true, err
 	}
@@ -177,7 +177,7 @@ func (t *machineTruth) applied(m *machineMember, e simhost.Entry) {
 		t.r.fail(AppliedOnce, "%v has not executed %s, the entry at %d", m, show(e.Command), e.Index)
 	}
 	if e.Ran && !contract.Equal(known.Result, e.Result) {
-		t.r.fail(SingleCopy, "on %v, the command %s at %d has the result %s; a single copy of the machine answers %s",
+		t.r.fail(SingleCopy, "on %v, the command %s at %d has the result %s; a single copy of the state machine answers %s",
 			m, show(e.Command), e.Index, show(e.Result), show(known.Result)+contract.Where(known.Result, e.Result))
 	}
 }
@@ -240,7 +240,7 @@ func (t *machineTruth) tookEffect(c *machineClient, result any) {
 		t.r.fail(cluster.Linearizability, "%s on %v is at %d in the log, although its client already knew the effect of the entry at %d", c.describe(), c.member, index, c.knownIndex)
 	}
 	if known := t.entries[index-1]; c.what == eventDo && !contract.Equal(known.Result, result) {
-		t.r.fail(SingleCopy, "%v has answered %s, which is at %d in the log, with %s; a single copy of the machine answers %s",
+		t.r.fail(SingleCopy, "%v has answered %s, which is at %d in the log, with %s; a single copy of the state machine answers %s",
 			c.member, c.describe(), index, show(result), show(known.Result)+contract.Where(known.Result, result))
 	}
 	t.highest = max(t.highest, index)
@@ -262,7 +262,8 @@ func (t *machineTruth) checkRead(m *machineMember, minIndex uint64, what string)
 	var have any
 	m.sim.See(func(machine any) { have = t.r.Read(machine) })
 	if !contract.Equal(want, have) {
-		t.r.fail(SingleCopy, "%s on %v after the entry at %d sees %s; a single copy of the machine shows %s", what, m, at, show(have), show(want)+contract.Where(want, have))
+		t.r.fail(SingleCopy, "%s on %v after the entry at %d sees %s; "+
+			"a single copy of the state machine shows %s", what, m, at, show(have), show(want)+contract.Where(want, have))
 	}
 }
 

@@ -71,12 +71,12 @@ func (r *run) resetConnections(s *server) {
 }
 
 func (r *run) delayFrom(s *server, units float64) {
-	r.note("data from member %d take %v", s.id, r.clock.units(units).Round(time.Millisecond))
+	r.note("data from member %d takes %v", s.id, r.clock.units(units).Round(time.Millisecond))
 	r.net.slow.Store(&slowLinks{from: s.id, delay: r.clock.units(units)})
 }
 
 func (r *run) delayTo(s *server, units float64) {
-	r.note("data to member %d take %v", s.id, r.clock.units(units).Round(time.Millisecond))
+	r.note("data to member %d takes %v", s.id, r.clock.units(units).Round(time.Millisecond))
 	r.net.slow.Store(&slowLinks{to: s.id, delay: r.clock.units(units)})
 }
 

@@ -40,7 +40,8 @@ func (r *run) judge() Result {
 }
 
 func (r *run) explain(verdict cluster.Verdict) *Failure {
-	f := rule.Linearizability.Findingf("a single server could not have given these answers.%s", verdict.Explanation)
+	f := rule.Linearizability.Findingf("the history is not linearizable: "+
+		"a single server could not have given these answers.%s", verdict.Explanation)
 	if verdict.Wrong == nil {
 		return newFailure(f, nil, nil)
 	}

@@ -73,10 +73,10 @@ var Fixes = map[Rule]string{
 	AckEveryReady:    "Call Advance after each Ready, or both AckAppend(rd.Mark) and AckApply with the index of the applied entry or snapshot.",
 	ApplyInOrder:     "Replace the whole state by Ready.Snapshot, then apply each of CommittedEntries once, in order and deterministically.",
 	ApplyConfChanges: "Call ApplyConfChange once for each committed EntryConfChange and EntryConfChangeV2, before you acknowledge it, also after a restart.",
-	ReadOnlyData:     "Use a new buffer for each proposal and each received message. Copy the contents of a Ready before you change them. In a Storage, copy the bytes that a database only lends.",
+	ReadOnlyData:     "Use a new buffer for each proposal and each received message. Copy the contents of a Ready before you change them. In a Storage, copy any bytes that the database may reuse or unmap later.",
 	KeepRunning:      "Keep calling Tick and receiving Readys. Never wait for a peer or a client in the loop: drop a message if its queue is full.",
 	ProposeOnce:      "After Propose has returned nil, neither repeat a command nor report it as dropped, unless ProposeIn proves its loss, or the state machine skips duplicates.",
-	AnswerAfterApply: "Answer a write when its own entry is applied. Recognize it by an id that is unique across members and restarts.",
+	AnswerAfterApply: "Acknowledge a write when its own entry is applied. Recognize it by an id that is unique across members and restarts.",
 	ReadAfterIndex:   "Call ReadIndex for each read, and wait until the state machine has applied that index, as Node.WaitApplied does.",
 
 	DeliverUnchanged:     "Encode all fields, as proto.Marshal does, and decode each message into new memory.",

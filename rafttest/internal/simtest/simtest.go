@@ -72,7 +72,7 @@ func States(t require.TestingT, events []trace.Event) (states map[uint64]*trace.
 		for i, entry := range s.Log {
 			log[s.LogFrom+uint64(i)] = entry
 		}
-		require.True(t, s.First == 0 || uint64(len(log)) == s.Last+1-s.First, "the log of member %d has holes: %v", e.Member, log)
+		require.True(t, s.First == 0 || uint64(len(log)) == s.Last+1-s.First, "the log of member %d has gaps: %v", e.Member, log)
 		states[e.Member], logs[e.Member] = s, log
 	}
 	return states, logs

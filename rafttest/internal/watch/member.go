@@ -177,7 +177,7 @@ func (m *member) offerCommitted(d digest) {
 		return
 	}
 	if saved, known := m.log.at(d.index); known && saved != d {
-		m.accuse(rule.ReadBack, "was to save the entry %v, but its log now has %v", saved, d)
+		m.accuse(rule.ReadBack, "was asked to save the entry %v, but its log now has %v", saved, d)
 	} else if first := m.cluster.committed.add(d); first != d {
 		m.accuse(rule.SameCommittedEntries, "has the committed entry %v, but %v was committed before", d, first)
 	}
@@ -200,7 +200,7 @@ func (m *member) send(msg *raftpb.Message) {
 	case raftpb.MsgApp:
 		for _, d := range entries {
 			if saved, known := m.log.at(d.index); known && saved.term == d.term && saved != d {
-				m.accuse(rule.ReadBack, "was to save the entry %v, but its log now has %v", saved, d)
+				m.accuse(rule.ReadBack, "was asked to save the entry %v, but its log now has %v", saved, d)
 			}
 		}
 	case raftpb.MsgSnap:
@@ -234,7 +234,7 @@ func (m *member) receive(sender *member, msg *raftpb.Message, entries []digest) 
 	homemade := msg.Type == raftpb.MsgProp && len(l.proposals) == 0
 	if msg.Term >= sender.start.watchedFrom && !homemade {
 		if change := l.change(msg, entries); change != "" {
-			m.accuse(rule.DeliverUnchanged, "got %.160s, which no Ready had: %s", raftpb.DescribeMessage(msg), change)
+			m.accuse(rule.DeliverUnchanged, "received %.160s, which no Ready had: %s", raftpb.DescribeMessage(msg), change)
 		}
 	}
 	switch msg.Type {

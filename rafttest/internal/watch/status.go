@@ -175,7 +175,7 @@ func (m *member) suspectLoop(earlier Status) []rule.Finding {
 	case len(m.writes.pending) > 0 && m.writes.promisedMark == earlier.ackedMark:
 		f = m.finding(rule.AckEveryReady, "has not acknowledged the write with Mark %d", m.writes.pending[0].mark)
 	case m.applied < earlier.Applying:
-		f = m.finding(rule.AckEveryReady, "was to apply up to index %d, but has acknowledged only %d", m.applying, m.applied)
+		f = m.finding(rule.AckEveryReady, "was asked to apply up to index %d, but has acknowledged only %d", m.applying, m.applied)
 	case m.signs.malformed != nil:
 		f = m.finding(rule.DeliverUnchanged, "refuses messages: %.200v", m.signs.malformed)
 	case len(m.inForce.Voters) == 0 && len(m.cluster.confs.spans) == 0:
@@ -198,7 +198,8 @@ func (m *member) suspectLink(to *member) []rule.Finding {
 		case m.signs.unreported[to.id]:
 			return []rule.Finding{m.finding(rule.ReportSnapshots, "has not called ReportSnapshot for its MsgSnap to member %d", to.id)}
 		case m.signs.uncovered:
-			return []rule.Finding{m.finding(rule.CompactBehindSnapshot, "has compacted its log up to %d, but has no snapshot of that for member %d", m.first-1, to.id)}
+			return []rule.Finding{m.finding(rule.CompactBehindSnapshot, "has compacted its log up to %d, "+
+				"but has no snapshot that covers those entries to send to member %d", m.first-1, to.id)}
 		}
 	}
 	missing := m.cluster.link(m.id, to.id).missing
