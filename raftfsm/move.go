@@ -20,7 +20,8 @@ type wrapping interface {
 
 func (m *Machine) wrapper() *Machine { return m }
 
-// ErrUsed is the error of Move for a cluster that has had a command or a move.
+// ErrUsed is returned by [Move] if the target cluster is not empty: it has already applied a command, or received
+// an earlier Move.
 var ErrUsed = errors.New("the new cluster has a state, which a move would erase")
 
 var (
@@ -31,11 +32,15 @@ var (
 	errNotEmpty = errors.New("the store has snapshots, which a new one would displace")
 )
 
-// Move copies the newest snapshot of the old leader to an unused cluster. scratch wraps a new FSM.
-// M is *Machine, or a type that embeds one.
-// end has that leader's LastIndex and CurrentTerm after the last write. If your program adds to Log.Term, add the same here.
+// Move migrates the state of a hashicorp/raft cluster to the new, unused cluster that m belongs to. It restores the
+// newest snapshot in from, which is the old leader's snapshot store.
 //
-// The check and the copy are two steps, so no client or other move may write meanwhile.
+// end must hold the old leader's LastIndex and CurrentTerm after the last write. If your application adds an offset
+// to Log.Term, add the same offset to end.Term. scratch must wrap a new FSM, and is used to validate the snapshot.
+// M is *Machine, or a type that embeds it.
+//
+// Move checks that the new cluster is unused, but not atomically with the restore. So no client or other Move may
+// write to the cluster during the call.
 func Move[M wrapping](ctx context.Context, m *replica.Member[M, Command, any], from raft.SnapshotStore, end replica.Position, scratch M) error {
 	if err := requireUnused(ctx, m, scratch); err != nil {
 		return err
@@ -66,8 +71,9 @@ func Move[M wrapping](ctx context.Context, m *replica.Member[M, Command, any], f
 	return m.Restore(ctx, io.MultiReader(&header, state), scratch)
 }
 
-// MoveBack writes the state to an empty store, and returns the snapshot's id. Give the results of to.Open(id) to
-// Raft.Restore, which goes on above the snapshot's Index, but not above its Term.
+// MoveBack exports the state for a migration back to hashicorp/raft. It writes a snapshot to the store to, which
+// must be empty, and returns the snapshot's id. Pass the results of to.Open(id) to hashicorp's Raft.Restore. Log
+// indexes then continue after the snapshot's Index, but terms start over.
 func MoveBack[M wrapping](ctx context.Context, m *replica.Member[M, Command, any], to raft.SnapshotStore) (id string, err error) {
 	existing, err := to.List()
 	if err != nil {

@@ -1,10 +1,11 @@
-// Package raftfsm runs an unchanged FSM of hashicorp/raft on package replica:
+// Package raftfsm runs an unmodified hashicorp/raft FSM on package replica:
 //
 //	member, err := replica.Open(ctx, cfg, raftfsm.New(fsm))
 //	...
 //	result, err := member.Do(ctx, raftfsm.NewCommand(data))
 //
-// It reads all that the wrappers from the manuals of 0.6 and 0.7 have stored. docs/move/moving.md describes a move.
+// See docs/move/moving.md for how to migrate. The manuals of versions 0.6 and 0.7 provided this wrapper as sample
+// code; this package can read all data that those wrappers stored.
 package raftfsm
 
 import (
@@ -28,18 +29,20 @@ const mark = "\xff\x00wrapped FSM 1\n"
 // formerOffset is the constant that the former wrapper, from the manual of 0.6, added to each index.
 const formerOffset = 1 << 40
 
-// Member is the result of replica.Open for a Machine.
+// Member is the type that replica.Open returns for a [Machine].
 type Member = replica.Member[*Machine, Command, any]
 
-// Command carries Log.Data and Log.AppendedAt. Make one with NewCommand.
+// Command is a command for the wrapped FSM, which receives Data as raft.Log.Data and Time as raft.Log.AppendedAt.
+// Create one with [NewCommand].
 type Command struct {
 	Data []byte
 	Time int64 // in Unix nanoseconds
-	// Former selects the format of the wrapper of 0.6, which has no Time. Set it only while a member runs that wrapper.
+	// Former selects the legacy encoding, which omits Time. Set it only during an upgrade, while some member still
+	// runs the sample FSM wrapper from the manual of version 0.6.
 	Former bool
 }
 
-// NewCommand returns a command with the present time.
+// NewCommand returns a command with the given data and the current time.
 func NewCommand(data []byte) Command { return Command{Data: data, Time: time.Now().UnixNano()} }
 
 // MarshalBinary implements encoding.BinaryMarshaler.
@@ -65,13 +68,15 @@ func (c *Command) UnmarshalBinary(encoded []byte) error {
 	return nil
 }
 
-// Progress turns positions of the log, which start over in each new cluster, into positions that go on.
-// It is replicated state, so all members and all replays give a command the same position.
+// Progress is the bookkeeping that keeps the indexes and terms seen by the FSM increasing when its state moves to a
+// new cluster, whose log starts over. It is part of the replicated state, so a command gets the same index and term
+// on every member and in every replay.
 //
-// It is zero until a move, or the first command that is not Former. Until then, the wrapper acts exactly as the former one.
+// Progress is zero until [Move] is called, or a command without Command.Former is applied. Until then, a Machine
+// behaves exactly like the sample wrapper from the manual of version 0.6.
 type Progress struct {
-	Offset  replica.Position // added to the positions of the log
-	Last    replica.Position // the FSM has seen nothing higher
+	Offset  replica.Position // added to a log entry's index and term before the FSM sees them
+	Last    replica.Position // upper bound on the indexes and terms that the FSM has seen
 	LogTerm uint64           // the last command's term in the log
 	Time    int64            // the last command's Time
 }
@@ -135,7 +140,8 @@ func readProgress(r *bufio.Reader) (p Progress, err error) {
 	return p, err
 }
 
-// Machine runs an unchanged raft.FSM. To add methods, such as those of replica.Persistent, embed a *Machine.
+// Machine adapts an unmodified hashicorp/raft FSM to replica.Machine. To add methods, such as those of
+// replica.Persistent, embed a *Machine.
 type Machine struct {
 	fsm      raft.FSM
 	progress Progress
@@ -150,10 +156,12 @@ type Machine struct {
 // To have its Apply called instead, pass struct{ raft.FSM }{fsm}.
 func New(fsm raft.FSM) *Machine { return &Machine{fsm: fsm, sinkIDs: &sinkIDs{}} }
 
-// Progress returns what the Commit of a replica.Persistent must store with the state.
+// Progress returns the wrapper's index and term bookkeeping. If your type embeds Machine and implements
+// replica.Persistent, its Commit must store this value with the state. Pass it to [Machine.Resume] after a restart.
 func (m *Machine) Progress() Progress { return m.progress }
 
-// Resume takes the stored Progress. Call it in Applied, unless that returns 0.
+// Resume restores the [Progress] that a replica.Persistent state machine stored in its last Commit. Call it from
+// your Applied method, unless Applied returns 0.
 func (m *Machine) Resume(p Progress) {
 	m.progress = p
 	m.changed = true

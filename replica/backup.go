@@ -9,29 +9,33 @@ import (
 	"github.com/raft/raft/internal/replica/engine"
 )
 
-// Backup writes the state to w, with checksums, while commands go on. The state includes every command that was
-// answered before the call, on any member. After an error, discard what was written; Restore would refuse it.
-// Backup fails if a restore, or a snapshot from the leader, replaces the state meanwhile. Neither that nor the end of
-// ctx interrupts a Write that blocks.
+// Backup writes a checksummed copy of the state to w, while the member keeps applying commands. The backup includes
+// every command that any member acknowledged before the call. After an error, discard the output; Restore would
+// reject it. Backup fails if a restore, or a snapshot from the leader, replaces the state while it runs. Neither
+// that nor cancelling ctx interrupts a blocked call of w.Write.
 //
-// Backup gives up if this member cannot catch up: with [ErrFull] after 2 seconds without room, and with
-// context.DeadlineExceeded after 10 seconds without progress. Restore, Snapshot, Verify, Lead and the changes of the members
-// do the same, but a deadline of their ctx replaces the 10 seconds. Both times grow with a Tick above 50 ms.
+// Backup gives up if this member cannot catch up with the leader: it returns [ErrFull] after 2 seconds without disk
+// space, and context.DeadlineExceeded after 10 seconds without progress. The same limits apply to Restore,
+// Snapshot, Verify, Lead and membership changes, except that a deadline on their ctx overrides the 10 seconds. Both
+// limits are longer if Config.Tick is above 50 ms.
 func (m *Member[M, C, R]) Backup(ctx context.Context, w io.Writer) error {
 	return m.member.Backup(ctx, w)
 }
 
-// Restore replaces the state of all members. r holds a backup of any cluster, or the bare bytes that the function of
-// Machine.Snapshot writes. The members stay as they are, and the contexts of Leading end.
+// Restore replaces the state of all members with the contents of r. r holds either a backup of any cluster, or a
+// raw snapshot as written by Machine.Snapshot. The membership does not change. Contexts returned by
+// [Member.Leading] are cancelled.
 //
-// Restore first reads all of r, and lets scratch restore the state. So bad input changes nothing. scratch must be a new
-// machine, and belongs to the caller again afterwards. Then the state passes through the log, and commands wait.
-// All members take it at the same index, or none does, whatever crashes. Restore returns when this member has it.
+// Restore first validates the input by loading all of it into scratch, so invalid input changes nothing. scratch
+// must be a new state machine; the caller owns it again after the call. Restore then replicates the state through
+// the log, and commands wait until it is done. Even if members crash, either all of them install the state at the
+// same index, or none does. Restore returns when this member has installed it.
 //
-// The errors are like those of Do. The end of ctx does not interrupt a Read that blocks.
+// The errors are like those of [Member.Do]. Cancelling ctx does not interrupt a blocked call of r.Read.
 //
-// If this member dies, commands resume after about 2 seconds. If the transfer is stuck for 30 seconds, Restore fails
-// without effect. Bare bytes that end in a backup are refused as a damaged backup.
+// If this member crashes during the restore, the cluster resumes commands after about 2 seconds. If the transfer
+// stalls for 30 seconds, Restore fails without effect. Input that ends like a backup but does not start like one is
+// rejected as a corrupt backup.
 func (m *Member[M, C, R]) Restore(ctx context.Context, r io.Reader, scratch M) error {
 	switch own, other := reflect.ValueOf(m.typed.Machine), reflect.ValueOf(scratch); {
 	case !other.IsValid() || isReference(other) && other.IsNil():
@@ -72,20 +76,22 @@ func isReference(machine reflect.Value) bool {
 	return machine.Kind() == reflect.Map || machine.Kind() == reflect.Pointer && machine.Type().Elem().Size() > 0
 }
 
-// Snapshot makes this member store a snapshot with every command that was answered before the call, unless it has one.
-// Members take snapshots by themselves. This one shortens the next restart. For a Persistent machine, it
-// calls Sync and stores only the index; Backup gives a copy of the state.
+// Snapshot makes this member store a snapshot that includes every command acknowledged before the call, unless it
+// already has one. Members also take snapshots automatically; call Snapshot to speed up the next restart. For a
+// [Persistent] state machine, Snapshot only calls Sync and records the log index. Use [Member.Backup] to get a copy
+// of the state.
 //
-// Like Read, it needs a majority. [Member.Backup] says when it gives up.
+// Like Read, Snapshot needs a majority. See [Member.Backup] for its timeouts.
 func (m *Member[M, C, R]) Snapshot(ctx context.Context) error { return m.member.Snapshot(ctx) }
 
-// Verify compares the states of all members at one index, while commands go on. If they differ, the error matches
-// [ErrDiverged] and names the members. Each member also logs that, and shows it in its Status and Metrics. A member
-// that differs from most others neither leads nor sends snapshots while another can.
+// Verify compares the states of all members at one index, while they keep applying commands. If they differ, the
+// error matches [ErrDiverged] and names the members. Each member also logs that, and shows it in its Status and
+// Metrics. A member that differs from most others neither leads nor sends snapshots as long as another member can
+// do so.
 //
 // Without a Digester, Verify compares the bytes of snapshots, which may differ for equal states. With one, a
 // difference is certain, and the member that differs is no longer ready.
 //
-// Verify also fails if a member cannot read its state, if only some members have a Digester, or if there is nothing to
-// compare. It leaves out a member that is down, or takes far longer than the fastest. See also Config.VerifyEvery.
+// Verify also fails if a member cannot read its state, if only some members have a Digester, or if there is nothing
+// to compare. It skips a member that is down, or takes far longer than the fastest. See also Config.VerifyEvery.
 func (m *Member[M, C, R]) Verify(ctx context.Context) error { return m.member.Verify(ctx) }

@@ -12,60 +12,61 @@ import (
 // Config configures a member. It needs Dir, and one of these pairs: Address and Peers, Address and
 // Join, or ID and Members.
 type Config struct {
-	// ID is the id of this member. It must not be 0. A member that has lost its directory needs a
-	// new id.
+	// ID is the id of this member. It must not be 0. A member that has lost its data directory needs a new id.
 	ID uint64
 
-	// Dir is the directory for everything that this member stores. Open creates it if
-	// necessary. No other process may use it. Your program may keep its own files there, except for
-	// the names log, snapshots, identity.* and replica.*.
+	// Dir is the data directory, which holds everything that this member stores. Open creates it if necessary. No
+	// other process may use it. Your application may keep its own files there, except for the names log, snapshots,
+	// identity.* and replica.*.
 	Dir string
 
-	// Members are the addresses (host:port) of the founders of the cluster, by id. All founders
-	// need the same Members, letter for letter, and the cluster begins when all of them run. As soon
-	// as Dir holds a log, the members come from the log, and Members only says where this one is.
+	// Members maps the ids of the cluster's initial members to their addresses (host:port). All initial members
+	// need exactly the same map, and the cluster bootstraps once all of them are running. Once Dir holds a log, the
+	// membership is read from the log, and Members only supplies this member's own address.
 	Members map[uint64]string
 
-	// Address and Peers take the place of ID and Members, with Open. Address is where the others reach
-	// this member (host:port). Peers are the addresses of all members, in any order. Spaces, empty
-	// elements and duplicates are ignored.
+	// Address and Peers are an alternative to ID and Members in which ids are assigned automatically. They work
+	// only with Open. Address is where the other members reach this one (host:port). Peers lists the addresses of
+	// all members, in any order. Spaces, empty elements and duplicates are ignored.
 	//
-	// An empty Dir draws an id, which Status shows. If all Peers are new and have the same list, they
-	// found a cluster. If a cluster runs, this member asks to be added, in place of a member with its
-	// Address that no longer answers. So a member that has lost its disk only needs a restart, and a
-	// longer list grows the cluster. A member whose Address is not in Peers never founds.
+	// A member that starts with an empty Dir generates a random id, which Status shows. If all Peers are new and
+	// have the same list, they bootstrap a cluster. If a cluster is already running, this member asks to join it,
+	// and replaces any unresponsive member with the same Address. So a member that has lost its disk only needs a
+	// restart, and you grow the cluster by starting members with a longer list. To bootstrap a cluster, a member
+	// must be in its own Peers.
 	//
-	// With Join and no Peers, an empty Dir draws an id, too. The member then waits until Add or Replace
-	// names its Address.
+	// With Join and no Peers, a member with an empty Dir also generates an id. It then waits until Add or Replace
+	// is called with its Address.
 	Address string
 	Peers   []string
 
-	// Join makes sure that this member never founds a cluster. With an empty Dir, it waits until a
-	// cluster adds it, or until founders name it in their Members. Its own Members must name only
-	// itself, or itself and members of that cluster. Set Join on each member that is added later, and
-	// on the founders once the members have changed:
+	// Join prevents this member from bootstrapping a new cluster by itself. With an empty Dir, the member waits
+	// until an existing cluster adds it, or until the initial members of a new cluster list it in their Members.
+	// Its own Members must list this member, and may also list members of that cluster. Set Join on every member
+	// that is added later, and also on the initial members after the first membership change. See
 	// https://github.com/raft/raft/blob/main/docs/operate/members.md.
 	Join bool
 
-	// NonVoter makes a member with Peers join without a vote. It takes no part in a founding, so at least
-	// one of the Peers must not set it. It matters only for an empty Dir: later, Add changes the role.
-	// For a member without Peers, pass the option NonVoter to Add.
+	// NonVoter makes a member that is configured with Peers join as a non-voter. Non-voters do not bootstrap a
+	// cluster, so at least one of the Peers must leave it unset. It applies only when Dir is empty; use Member.Add
+	// to change the role later. For a member without Peers, pass the NonVoter option to Member.Add instead.
 	NonVoter bool
 
-	// Listen is the address to listen on. Default: Address, or the address of this member in Members.
-	// Set it to ":port" if that address is not one of this machine, or if its name resolves to loopback here.
+	// Listen is the address to listen on. Default: Address, or the address of this member in Members. Set it to
+	// ":port" if that address is not a local address of this server, or if its name resolves to loopback here.
 	Listen string
 
-	// Listener, if set, accepts the connections of the other members, in place of Listen. Use it to
-	// share a port, or on a network that package net does not know. The member closes it when it ends,
-	// or when Open fails. If it is closed before that, the member ends. A member that ends waits at most
-	// three seconds for Accept to return.
+	// Listener, if set, accepts connections from the other members, and Listen is not used. Use it to share a port,
+	// or for a network that package net does not support. The Listener is closed when the member stops, or when
+	// Open fails. Closing it earlier stops the member. During shutdown, the member waits at most three seconds for
+	// Accept to return.
 	Listener net.Listener
 
-	// Dial, if set, connects to another member, until ctx ends. An address is then any string.
+	// Dial, if set, opens the connections to other members. It must return when ctx is done. With Dial, an address
+	// can be any string.
 	//
-	// The connections of Listener and Dial must support deadlines. TLS is added to them. With either
-	// field, set TLS, or Plaintext if the connections are secure already.
+	// The connections of Listener and Dial must support deadlines. The member runs TLS on top of them. If you set
+	// either field, also set TLS, or set Plaintext if the connections are already secure.
 	//
 	// Dial must allow concurrent calls. With TLS, the certificate must name the host part of the address, or the whole
 	// address if that is not host:port. Set TLS.ServerName to expect another name.
@@ -77,9 +78,9 @@ type Config struct {
 	// VerifyConnection. The same rules hold for the results of GetConfigForClient. Without TLS, only
 	// loopback addresses are allowed, unless Plaintext is set.
 	//
-	// To renew certificates without a restart, set GetCertificate and GetClientCertificate. For certificates without
-	// host names, set InsecureSkipVerify; the member still checks the authority. If you verify certificates yourself,
-	// also set InsecureSkipVerify, and check the authority in your callback.
+	// To renew certificates without a restart, set GetCertificate and GetClientCertificate. For certificates
+	// without host names, set InsecureSkipVerify; the member still checks the CA. If you verify certificates
+	// yourself, also set InsecureSkipVerify, and check the CA in your callback.
 	TLS *tls.Config
 
 	// VerifyMember ties certificates to members. It is called for each connection, in both directions,
@@ -91,21 +92,19 @@ type Config struct {
 	// addresses can then read and change everything.
 	Plaintext bool
 
-	// Tick is the time between two heartbeats of a leader. Members that hear no leader for 10
-	// ticks elect another one. Tick must be the same on each member. Default 50 ms.
+	// Tick is the time between two heartbeats of a leader. Members that do not hear from a leader for 10 ticks
+	// elect a new one. Tick must be the same on each member. Default 50 ms.
 	Tick time.Duration
 
-	// Priority says which members are preferred as leaders. A leader hands over to a member
-	// with a higher priority as soon as that member has caught up. A member that fails again and again
-	// must wait longer each time:
-	// https://github.com/raft/raft/blob/main/docs/operate/health.md.
+	// Priority says which members are preferred as leaders. A leader transfers leadership to a member with a higher
+	// priority as soon as that member has caught up. A member that fails repeatedly must wait longer each time
+	// before it gets leadership back. See https://github.com/raft/raft/blob/main/docs/operate/health.md.
 	Priority int
 
-	// Quiesce lets a group rest while it has nothing to do: it sends no heartbeats until there is
-	// work. So thousands of idle groups cost next to nothing. But some things take longer. If a
-	// host falls silent, its groups get new leaders after about 20 ticks instead of 10. The last
-	// commands before a rest may reach the followers' state machines up to 15 ticks after the
-	// leader's. Quiesce must be the same on each host.
+	// Quiesce stops the heartbeats of an idle group until it has work again, so thousands of idle groups cost
+	// almost nothing. It adds two delays. If a host stops responding, its groups elect new leaders after about 20
+	// ticks instead of 10. And followers may apply the last commands before an idle period up to 15 ticks later
+	// than the leader. Quiesce must be the same on each host.
 	Quiesce bool
 
 	// SnapshotBytes is the number of bytes of commands after which a snapshot is taken. If the last
@@ -119,17 +118,17 @@ type Config struct {
 	//
 	// If the receiver's disk fails, a transfer starts over, after a pause of up to 32 s.
 	SnapshotRate int64
-	// VerifyEvery, if set, makes the leader compare the states of all members at this interval, as
-	// Member.Verify does. Each comparison costs each member about as much as a snapshot.
-	// Each cluster has its own random time in the interval. A comparison during which the processes
-	// die is not repeated before the next interval.
+	// VerifyEvery, if set, makes the leader compare the states of all members at this interval, as Member.Verify
+	// does. Each comparison costs each member about as much as a snapshot. Each cluster picks a random offset
+	// within the interval. A comparison that is interrupted by a crash is not retried until the next interval.
 	VerifyEvery time.Duration
 
-	// Logger receives all log lines. Changes of leaders and members have level Info. If it blocks,
-	// up to 10,000 lines wait for it, and the member goes on. Default: slog.Default().
+	// Logger receives all logging output. Leader changes and membership changes are logged at level Info. If the
+	// Logger blocks, the member keeps running, and buffers up to 10,000 lines. Default: slog.Default().
 	Logger *slog.Logger
 
-	// Version is the version of your program. Raise it with each release that has a new kind of command, and send
-	// such commands only when [Member.Version] has reached it.
+	// Version is the version of your application, for rolling upgrades. Increase it with each release that adds a
+	// new kind of command. Send such commands only once [Member.Version], the lowest version in the cluster, has
+	// reached that number.
 	Version uint64
 }

@@ -20,15 +20,19 @@
 //
 // Implement [Machine], or [Persistent] for a state in a database, and pass it to [Open] with a [Config]. All calls work on any [Member].
 //
-//   - [Member.Do] and [Member.Submit] write. A command with a result is on the disks of a majority.
-//   - [Member.Read] and [Member.Wait] see all answered commands. [Member.ReadAfter], [Member.ReadStale] and
-//     [Member.ReadLocal] promise less, and save messages. [Member.Commands] feeds an index or a cache.
+//   - [Member.Do] and [Member.Submit] write. Once a command is acknowledged (its caller has the result), it is
+//     durable on a majority.
+//   - [Member.Read] and [Member.Wait] see all acknowledged commands. [Member.ReadAfter], [Member.ReadStale] and
+//     [Member.ReadLocal] give weaker guarantees, and need fewer network round trips. [Member.Commands] streams the
+//     applied commands, for example to an index or a cache.
 //   - [Member.Leading] is for work that only the leader may do.
-//   - [Member.Add], [Member.Replace] and [Member.Remove] change the members. With Config.Peers, they join by themselves.
+//   - [Member.Add], [Member.Replace] and [Member.Remove] change the membership. With Config.Peers, members join
+//     automatically.
 //   - [Member.Backup], [Member.Restore], [Recover] and [RecoverBefore] help after a disaster.
 //   - A [Host] runs many groups on one log: see [NewHost] and [Start].
 //
-// Beyond loopback, members need TLS. [github.com/raft/raft/replica/certs.Load] returns a value for Config.TLS.
+// Except on loopback addresses, members need TLS. [github.com/raft/raft/replica/certs.Load] returns a
+// value for Config.TLS.
 //
 // Package [github.com/raft/raft/replica/admin] serves a status page, probes and metrics, from [Member.Status] and
 // [Member.Metrics]. Package [github.com/raft/raft/rafttest] tests your state machine under faults. [The manual] covers all of this.
@@ -39,30 +43,31 @@
 // and UnmarshalBinary, or a protobuf message, uses its own encoding. All other types are
 // encoded as JSON, so their fields must be exported.
 //
-// Do refuses a command that would change on the way, or that could not be decoded. A time arrives
-// in a fixed zone or in UTC, never in the zone of the host. A type with its own encoding may lose unexported fields.
+// Do rejects a command that would not decode to the same value. A time.Time is decoded with a fixed offset or as
+// UTC, never in the host's local time zone. A type with its own encoding may lose unexported fields.
 //
-// A member stops with an [ApplyError] if a command uses a field that its type lacks. So use a new
-// field only when [Member.Version] allows it, and keep an old field while a log holds commands that use
-// it. [The page on commands] has the details.
+// A member stops with an [ApplyError] if a command uses a field that its type lacks. So use a new field only once
+// [Member.Version] shows that all members know it, and keep an old field while a log holds commands that use it.
+// [The page on commands] has the details.
 //
 // Results are never encoded. Do returns the value that Apply has returned on this member. So a
 // result may even be an error.
 //
 // # Data
 //
-// The log and the snapshots are below Config.Dir. Config.SnapshotBytes says how often a snapshot
-// is written. That happens in the background. The manual says how to [run a member], and how to
-// [add and replace members].
+// The log and the snapshots are stored under Config.Dir. Config.SnapshotBytes says how often a snapshot is written.
+// That happens in the background. The manual says how to [run a member], and how to [add and replace members].
 //
 // # For storage layers
 //
-// Most programs need none of the following. It serves a layer such as raftsql, which keeps its own files and offers its own calls.
+// Most applications need none of the following. These hooks are for a storage layer built on this package, such as
+// raftsql, which keeps its own files and has its own API.
 //
-//   - [Member.ReportFull] and [Member.ReportRoom] report on the layer's disk, and [Member.ReportDamage] on its files.
-//   - A [Resumer] goes on serving after [Member.ReportFlaw].
-//   - [Member.UnlessStuck] ends the layer's calls for operators if the member cannot catch up.
-//   - [Member.CountTransactions] puts the layer's calls on the status page.
+//   - [Member.ReportFull] and [Member.ReportRoom] report the layer's disk space, and [Member.ReportDamage] reports
+//     corrupt files.
+//   - A [Resumer] keeps serving while part of its state is unreadable: see [Member.ReportFlaw].
+//   - [Member.UnlessStuck] cancels the layer's administrative operations if the member cannot catch up.
+//   - [Member.CountTransactions] shows the layer's transactions on the status page.
 //   - [Member.Logged] and [Previewer] announce commands before they are committed.
 //   - [Pinner] lets a member send a snapshot without a copy on disk.
 //   - [ReadStored] and [Stored] read the directory of a stopped member.

@@ -17,22 +17,24 @@ var (
 	ErrUnknownOutcome = engine.ErrUnknownOutcome
 	// ErrRemoved: the cluster removed this member. Its id cannot be used again, except on a [Host].
 	ErrRemoved = engine.ErrRemoved
-	// ErrIdentity: the other members know this member's id with another directory, and may rely on
-	// the data in that directory. If the directory was only moved, move it back. Otherwise replace
-	// this member by one with a new id. Never use a backup: it lacks later votes and commands.
+	// ErrIdentity: the cluster associates this member's id with a different data directory, and may rely on the
+	// data in it. If that directory was only moved, move it back. Otherwise replace this member with one that has a
+	// new id. Never start from an older copy of the directory: it lacks later votes and commands.
 	ErrIdentity = engine.ErrIdentity
-	// ErrFull: a disk is full; the message says which. Commands are refused until there is room, and so are
+	// ErrFull: a disk is full; the message says which. Commands are refused until disk space is freed, and so are
 	// reads on a member that cannot catch up.
 	ErrFull = raftlog.ErrFull
-	// ErrOverloaded: more commands arrive than the state machine can apply, and this one might have missed its deadline.
+	// ErrOverloaded: the command was rejected because commands arrive faster than the state machine can apply them,
+	// and it would have risked missing its deadline.
 	ErrOverloaded = engine.ErrOverloaded
-	// ErrDeposed: the call has a context of Member.Leading, and that leadership has ended.
+	// ErrDeposed: the call used a context from Member.Leading, and the leadership that the context belongs to has
+	// ended.
 	ErrDeposed = engine.ErrDeposed
 	// ErrDiverged: Member.Verify has found members whose states differ or, without a Digester, whose snapshots do.
 	// The message names them.
 	ErrDiverged = engine.ErrDiverged
-	// ErrGap: [Member.Commands] cannot go on from its token. A snapshot has replaced that part of the log, a backup
-	// was restored, or the cluster was recovered.
+	// ErrGap: [Member.Commands] cannot resume from the given token, because that part of the log was compacted, a
+	// backup was restored, or the cluster was recovered.
 	ErrGap = host.ErrGap
 	// ErrClosed: Member.Close or Host.Close was called.
 	ErrClosed = engine.ErrClosed
@@ -40,18 +42,20 @@ var (
 	ErrConfig = engine.ErrConfig
 )
 
-// ApplyError says that the state machine failed to apply a command. This stops the member. The
-// command stays in the log, so a corrected machine can apply it after a restart. [RecoverBefore] drops it.
+// ApplyError reports that the state machine failed to apply a command. This stops the member. The command stays in
+// the log, so it is applied again when you restart with fixed code. To drop the command instead, use
+// [RecoverBefore].
 //
-// The message quotes the command. It is part of the status, and of the errors of all other calls on this member.
+// The error message quotes the command. The message also appears in the status, and in the errors of all other
+// calls on this member.
 type ApplyError struct {
-	// Index is the place of the command in the log.
+	// Index is the log index of the command.
 	Index uint64
 	// Command is the encoded command.
 	Command []byte
 	// Reason is the value with which Apply panicked, or the error from decoding the command.
 	Reason any
-	// Stack is where Apply panicked; empty if the command could not be decoded.
+	// Stack is the stack trace of the panic in Apply. It is empty if the command could not be decoded.
 	Stack []byte
 }
 

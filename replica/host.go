@@ -28,20 +28,20 @@ type shared struct {
 	pending sync.Map // a *sync.Pool for each type of result: see pendingOf
 }
 
-// Group names a group of a Host, and the members that it begins with.
+// Group identifies a Raft group on a Host, and lists its initial members.
 type Group struct {
 	// ID is the number of the group. It is the same on all hosts of the group. Choose any number
 	// below 1<<64 - 1<<32, but never reuse the number of a removed group. Members that were started
 	// with Open are in group 0.
 	ID uint64
 
-	// Members are the addresses of the hosts that the group begins with, by id. They must be the
-	// same on each of these hosts. As soon as this host holds the log of the group, the members
-	// come from the log. Default: Config.Members of the host.
+	// Members maps the ids of the group's initial hosts to their addresses. It must be the same on each of these
+	// hosts. Once this host has a log for the group, the membership is read from the log. Default: the host's
+	// Config.Members.
 	Members map[uint64]string
 
 	// Join is like Config.Join, for this group. Set it when a group moves to this host, or back to it. If
-	// Config.Join is set, it counts for all groups.
+	// Config.Join is set, it applies to all groups.
 	Join bool
 }
 
@@ -52,8 +52,8 @@ type Group struct {
 // addresses of the hosts, for groups without Members of their own. Config.SnapshotRate limits all
 // groups together, and Config.SnapshotBytes applies to each group. A Host cannot use Config.Peers.
 //
-// A host that runs over 128 groups takes snapshots earlier. It divides 1 GiB equally among its groups, and each takes
-// a snapshot when its commands fill its share. A share is at least 256 KiB.
+// A host that runs over 128 groups takes snapshots earlier. It divides a log budget of 1 GiB equally among its
+// groups, and each takes a snapshot when its commands fill its share. A share is at least 256 KiB.
 func NewHost(cfg Config) (*Host, error) {
 	return newHost(cfg, true)
 }
@@ -66,19 +66,19 @@ func newHost(cfg Config, many bool) (*Host, error) {
 	return &Host{host: &shared{Host: h}}, nil
 }
 
-// Start starts a member of a group from the data of the host. The state machine must be new. Start
-// returns when the newest snapshot is restored. The log is applied afterwards. ctx limits only the
-// time until Start returns.
+// Start starts a member of a group on h, from the data that the host has stored for it. The state machine must be
+// new. Start returns when the newest snapshot is restored. The log is applied afterwards. ctx limits only the time
+// until Start returns.
 //
-// If a group fails, for example because its machine panics, its member ends. The other groups of
-// the host go on. A member can be started again when Done is closed.
+// If a group fails, for example because its state machine panics, its member stops. The host's other groups keep
+// running. A member can be started again when Done is closed.
 //
 // The error of Start matches:
 //   - [ErrClosed] if the host is closed before the member runs;
 //   - [ErrConfig] if the group is running already;
-//   - [ErrRemoved] if the group's data were removed from this host, and Join is not set;
-//   - [ErrFull] if writes of the group's former run still wait for room on the disk;
-//   - raft.ErrDataLoss if the group's data on the disk are damaged.
+//   - [ErrRemoved] if the group's data was removed from this host, and Join is not set;
+//   - [ErrFull] if writes from the group's previous run are still waiting for disk space;
+//   - raft.ErrDataLoss if the group's data on disk is corrupt.
 func Start[M Machine[C, R], C, R any](ctx context.Context, h *Host, group Group, machine M) (*Member[M, C, R], error) {
 	m := &Member[M, C, R]{host: h.host, opened: time.Now(), pending: pendingOf[R](h.host)}
 	var err error
@@ -107,7 +107,7 @@ func pendingOf[R any](h *shared) *sync.Pool {
 // ID returns Config.ID.
 func (h *Host) ID() uint64 { return h.host.ID() }
 
-// Done returns a channel that is closed when Close has ended all members.
+// Done returns a channel that is closed when Close has stopped all members.
 func (h *Host) Done() <-chan struct{} { return h.host.Done() }
 
 // Groups returns the numbers of all groups that run or have data on this host, ascending.
@@ -121,38 +121,37 @@ func (h *Host) Member(group uint64) AnyMember {
 	return m
 }
 
-// Remove removes the data of a group from this host. Use it after the member has ended with
-// [ErrRemoved], or to give up the whole group on all its hosts. The group must not be running here.
-// The host keeps its last term and vote, so the group can return: start it with Group.Join, and add
-// this host to it. If the data were removed before, Remove returns nil.
+// Remove removes the data of a group from this host. Use it after the member has stopped with [ErrRemoved], or call
+// it on every host to delete the whole group. The group must not be running here. The host keeps the group's last
+// term and vote, so the group can return: start it with Group.Join, and add this host to it. If the data was
+// already removed, Remove returns nil.
 //
 // The error matches:
 //   - [ErrClosed] if the host is closed;
 //   - [ErrConfig] if the group is running;
 //   - [ErrConfig] if the group has no data on this host and was not started since NewHost;
-//   - [ErrFull] if the disk has no room to record the removal. Call Remove again when there is room.
+//   - [ErrFull] if there is no disk space to record the removal. Free some space, and call Remove again.
 //
-// The log records which groups were removed. If that record is damaged, the host keeps running, but refuses new
+// The log records which groups were removed. If that record is corrupt, the host keeps running, but refuses new
 // groups.
 func (h *Host) Remove(group uint64) error {
 	return h.host.Remove(group)
 }
 
-// Replace replaces a host by another one in all groups of this host, as [Member.Replace] does in one
-// group. The groups must run here and on the new host. The former host may be down. With the id 0,
-// Replace asks the host at the address for its id.
+// Replace replaces the host whose id is former with a new host, in every group of this host. It is like calling
+// [Member.Replace] for each group. The groups must be running both here and on the new host; the old host may be
+// down. If id is 0, Replace asks the host at address for its id.
 //
-// If Replace fails in some groups, it still goes on with the others, and the error says how many
-// failed. A group that has data here but does not run counts as failed, unless its member has ended
-// with [ErrRemoved]. After an error, call Replace again. It skips groups in which the former host has
-// no member.
+// If Replace fails in some groups, it continues with the others, and the error says how many failed. A group that
+// has data here but does not run counts as failed, unless its member has stopped with [ErrRemoved]. After an error,
+// call Replace again. It skips groups in which the old host has no member.
 func (h *Host) Replace(ctx context.Context, former, id uint64, address string, options ...ChangeOption) error {
 	return h.host.Replace(ctx, former, id, address, changeOptions(options))
 }
 
-// Close ends all members, and releases the directory and the port. Leaders first hand over to other
-// hosts. Close also waits for calls of Start and Remove that have begun, so no state machine is used
-// after it has returned.
+// Close stops all members, and releases the directory and the port. Leaders first transfer leadership to other
+// hosts. Close also waits for calls of Start and Remove that are in progress, so no state machine is used after it
+// has returned.
 func (h *Host) Close() error {
 	h.closed.Do(func() {
 		h.host.Resign()

@@ -8,11 +8,10 @@ import (
 	"github.com/raft/raft/internal/replica/host"
 )
 
-// HostMetrics are numbers for monitoring a host. The set of metrics does not grow with the
-// number of groups. All counters are 0 when the host is opened, and include groups that have ended
-// since.
+// HostMetrics are numbers for monitoring a host. The set of metrics does not grow with the number of groups. All
+// counters are 0 when the host is opened, and include groups that have since stopped.
 type HostMetrics struct {
-	// ID is this host.
+	// ID is the id of this host.
 	ID uint64
 	// Running is the number of groups that run on this host. Stopped is the number of groups that
 	// have data on this host, but do not run.
@@ -20,16 +19,19 @@ type HostMetrics struct {
 	// Leading is the number of groups that this host leads. Leaderless is the number of groups
 	// that run here and have no leader, as far as this host knows.
 	Leading, Leaderless int
-	// Degraded is the number of running groups that have a member on a silent host: one from which
-	// nothing has arrived for 20 ticks. Resting is the number of groups that rest (Config.Quiesce).
+	// Degraded is the number of running groups with a member whose host has sent nothing for 20 ticks. Resting is
+	// the number of idle groups that have paused their heartbeats: see Config.Quiesce.
 	Degraded, Resting int
-	// Diverged is the number of running groups whose members have different states: see Member.Verify.
-	// Differing is the number of those in which only the bytes are known to differ: see MemberStatus.Differs.
+	// Diverged is the number of running groups whose members have different states: see Member.Verify. Differing is
+	// the number of running groups whose snapshots differ, although their states may be equal: see
+	// MemberStatus.Differs.
 	Diverged, Differing int
-	// Split is the number of running groups that have met the other side of a recovery: see Status.Split.
+	// Split is the number of running groups that have detected a split brain: a member was recovered into a new
+	// cluster, but the old cluster is still running. See Status.Split.
 	Split int
-	// Unready is the number of running groups that have a Status.Unready, and Troubled that of those whose member on this
-	// host has a MemberStatus.Trouble. Spare is the lowest Status.Spare of the groups in which this host takes part, or 0.
+	// Unready is the number of running groups whose member on this host is not ready (see Status.Unready). Troubled
+	// is the number whose member on this host has a health problem (see MemberStatus.Trouble). Spare is how many
+	// more voter failures the weakest group can tolerate (see Status.Spare), or 0 if this host has joined no group.
 	Unready, Troubled, Spare int
 	// The fields from Commands to SnapshotsReceived are the sums of the same fields in the Metrics
 	// of all groups.
@@ -40,17 +42,17 @@ type HostMetrics struct {
 	// LogBytes is the number of bytes written, and LogTime the time that it took.
 	LogWrites, LogBytes uint64
 	LogTime             time.Duration
-	// LogFull says that the disk has no room for the log, so commands are refused with ErrFull.
+	// LogFull reports that the disk has no space for the log, so commands are refused with ErrFull.
 	LogFull bool
-	// Backlog counts the committed entries that the machines of all groups have not applied yet.
+	// Backlog counts the committed entries that the state machines of all groups have not applied yet.
 	Backlog uint64
-	// The other fields are those of Metrics. SnapshotSize is the sum over all groups.
+	// The remaining fields have the same meaning as in Metrics. SnapshotSize is the sum over all groups.
 	LogSize, SnapshotSize           int64
 	LogSpareSize                    int64
 	CommandTime, ReadTime, SyncTime Histogram
 	CertificateEnd                  time.Time `json:",omitzero"`
 	ChecksumErrors                  uint64
-	UncomparedSince                 time.Time `json:",omitzero"` // the earliest of the running groups
+	UncomparedSince                 time.Time `json:",omitzero"` // the earliest value among the running groups
 
 	peers *[]PeerMetrics // a pointer, so that programs can compare this type
 }
@@ -58,11 +60,13 @@ type HostMetrics struct {
 // PeerMetrics describe another host that shares a group with this one.
 type PeerMetrics struct {
 	ID uint64
-	// Up: the host is not silent, and connections to it work.
+	// Up reports whether the peer is responding, and connections to it work.
 	Up bool
-	// Lag counts the committed entries that it lacks, in the groups that this host leads.
+	// Lag is the number of committed entries that the peer has not stored yet, summed over the groups that this
+	// host leads.
 	Lag uint64
-	// Unfit is MemberStatus.Unfit, in any group.
+	// Unfit reports whether the peer is too unhealthy to count towards a majority in at least one group. See
+	// MemberStatus.Unfit.
 	Unfit bool
 }
 

@@ -6,28 +6,32 @@ import (
 	"github.com/raft/raft/internal/replica/host"
 )
 
-// Leading waits until this member leads, and has applied all earlier commands. That includes those whose
-// outcome was unknown. It fails if ctx or this member ends first.
+// Leading waits until this member is the leader and has applied all earlier commands, including those whose callers
+// got [ErrUnknownOutcome]. It fails if ctx is done or the member stops first.
 //
-// The returned context is derived from ctx. It also ends with this leadership or a Restore, with the cause [ErrDeposed].
-// A command that this Member gets with that context, or with one derived from it, takes effect before
-// all commands of later leaders, or never. So a program can read the state, decide, and propose, without
-// another leader deciding in between. A change of the members begins in this term or never.
-// Once it is made, its call waits up to 30 ticks beyond the leadership until a majority knows it.
+// The returned context is derived from ctx. It is also cancelled, with the cause [ErrDeposed], when this member
+// loses leadership or a backup is restored. A command passed to this Member with that context, or with one derived
+// from it, is either applied before all commands of later leaders, or not at all. So an application can read the
+// state, decide, and propose, without another leader deciding in between.
 //
-// The context is no lease: another member may lead before it ends. For an effect outside the state
-// machine, pass Term along, and let the receiver refuse a lower term than it has seen.
+// Likewise, a membership change requested with that context is not made if leadership is lost before the change
+// starts. If the change was made, the call keeps waiting for a majority to learn of it, for up to 30 ticks after
+// leadership is lost.
+//
+// The context is not a lease: another member may become leader before it is cancelled. To protect a side effect
+// outside the state machine, pass [Term] as a fencing token, and have the receiver reject terms lower than the
+// highest it has seen.
 func (m *Member[M, C, R]) Leading(ctx context.Context) (context.Context, error) {
 	return m.member.Leading(ctx)
 }
 
-// Term returns the term of the leadership that a context of [Member.Leading] stands for, or 0 for another
-// context. Each new leader of a group has a higher term than the one before.
+// Term returns the leader's Raft term from a context returned by [Member.Leading], or 0 for any other context. Each
+// new leader of a group has a higher term than the one before.
 func Term(ctx context.Context) uint64 { return host.Term(ctx) }
 
-// Changed returns a channel that is closed at the next change of the leader or of the members, as this
-// member sees them. Call Changed first and Status afterwards, so that no change is missed. A Restore may
-// close it, too. The end of this member counts as a change. From then on, Changed returns the channel of Done.
+// Changed returns a channel that is closed when this member next sees a leader change or a membership change. Call
+// Changed before Status, so that no change is missed. A Restore may also close the channel, and stopping the member
+// always does. Once the member has stopped, Changed returns the same channel as Done.
 func (m *Member[M, C, R]) Changed() <-chan struct{} {
 	if changed := m.member.Changed(); changed != nil {
 		return changed

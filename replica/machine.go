@@ -10,27 +10,27 @@ import (
 // Machine is a state machine. C is the type of its commands, R the type of their results; Open
 // infers both from the methods. A Machine keeps its state in memory, unless it is also Persistent.
 //
-// Every member applies the same commands in the same order, and must come to the same state. So
-// Apply may depend only on the state and the command, not on the time, random numbers or the
-// order of a map. To refuse a command, return a result that says so, such as an error in R. Do
-// not panic: a panic stops the member.
+// Every member applies the same commands in the same order, and must reach the same state. So Apply may depend only
+// on the state and the command, not on the time, random numbers or map iteration order. To refuse a command, return
+// a result that says so, such as an error in R. Do not panic: a panic stops the member.
 //
-// Restore runs alone. Beside Apply and Persistent.Commit, only Persistent.Sync and the functions of
-// Snapshot and Digest may run. Functions given to [Member.Read] only read, so several of them may run at
-// the same time, and together with Snapshot.
+// Restore never runs concurrently with other methods. Only Persistent.Sync and the functions returned by Snapshot
+// and Digest may run concurrently with Apply and Persistent.Commit. Functions given to [Member.Read] only read, so
+// several of them may run at the same time, and together with Snapshot.
 // https://github.com/raft/raft/blob/main/docs/program/state-machine.md has the table of all calls.
 //
-// The member never closes its machine. Do that when [Member.Close] has returned, or Open has failed.
+// The member never closes its state machine. Do that when [Member.Close] has returned, or Open has failed.
 type Machine[C, R any] interface {
-	// Apply executes a command. It may keep the command's data, but must not change them: a []byte
-	// may share its memory with the log.
+	// Apply executes a command. It may keep the command's data, but must not modify it: a []byte may share its
+	// memory with the log.
 	Apply(C) R
 
-	// Snapshot returns a function that writes the current state. Apply may be called while that
-	// function runs. So Snapshot must copy everything that Apply may change. The function is always called,
-	// once, so it may release a lock or end a transaction, even one for which other methods wait. With
-	// Member.Backup or Member.Verify, several may run at a time. Restore waits for them, and may let their
-	// writers fail.
+	// Snapshot captures the current state, and returns a function that writes it out. Apply may be called while
+	// that function runs, so Snapshot must copy everything that Apply may change.
+	//
+	// The returned function is always called exactly once. So it can release a lock or end a transaction, even one
+	// that other methods are waiting for. During Member.Backup or Member.Verify, several such functions may run
+	// concurrently. Before calling Restore, the member waits for them to return, and may make their writes fail.
 	Snapshot() (func(io.Writer) error, error)
 
 	// Restore replaces the whole state. Its input was written by a function that Snapshot returned.
@@ -38,28 +38,28 @@ type Machine[C, R any] interface {
 	Restore(io.Reader) error
 }
 
-// Persistent is implemented by a Machine that keeps its state on disk, for example in a database.
-// After a restart, it continues with that state. Machine.Snapshot is called only for other members,
-// for [Member.Backup] and for [Member.Verify].
+// Persistent is implemented by a Machine that keeps its state on disk, for example in a database. After a restart,
+// it continues with that state. Machine.Snapshot is called only to send the state to other members, for
+// [Member.Backup] and for [Member.Verify].
 //
 // Commit makes the changes of Apply visible on disk, all at once. A crash may undo the latest
 // commits, but none that a Sync has made durable. If a crash undoes a commit, it also undoes all
 // later ones.
 //
-// No read and no Snapshot comes between Apply and Commit. If the database fails in Apply, keep that
-// error and return it from Commit, which ends the member, unless it is damage: see [Member.ReportDamage].
-// The database may lie in Config.Dir.
+// No read or Snapshot runs between Apply and the following Commit. If the database fails in Apply, save the error
+// and return it from Commit. That stops the member, unless the error reports corruption: see [Member.ReportDamage].
+// The database may be stored in Config.Dir.
 type Persistent interface {
 	// Applied returns the index of the last Commit on disk, or 0 for none. Open calls it once.
 	Applied() (uint64, error)
 
-	// Commit stores everything that was applied since the last Commit, together with the index, in
-	// one transaction. Callers get the results of their commands only after that. Commit may also
-	// come without any Apply.
+	// Commit stores everything that was applied since the last Commit, together with the index, in one transaction.
+	// Callers get the results of their commands only after that. Commit may also be called with no Apply since the
+	// last one.
 	//
-	// Restore is called between two commits: first Commit(0), then Restore, then Commit with
-	// the index of the snapshot. So after a crash between them, Applied must return 0, unless the
-	// old state is still whole. Restore must not take an index from the snapshot.
+	// Restore is called between two commits: first Commit(0), then Restore, then Commit with the index of the
+	// snapshot. So after a crash between them, Applied must return 0, unless the old state is still intact. Restore
+	// must not take an index from the snapshot.
 	Commit(index uint64) error
 
 	// Sync makes everything durable that was committed before the call. It is called before old
@@ -68,47 +68,50 @@ type Persistent interface {
 	Sync() error
 }
 
-// Pinner is implemented by a Persistent machine that can keep a former state at little cost. Its member sends
-// snapshots without a copy on disk, deletes a received one as soon as it is restored, and leaves room for the machine
-// when the disk is nearly full.
+// Pinner is implemented by a Persistent state machine that can cheaply keep a point-in-time view of its state. This
+// saves disk space: the member sends snapshots without first copying them to disk, and deletes a received snapshot
+// as soon as it is restored. When the disk is nearly full, the member also leaves space for the state machine.
 type Pinner interface {
-	// Pin is called where Machine.Snapshot may be, and must be quick. It returns the bytes that Snapshot would write,
-	// and about their number. They are read beside all other methods. release is called once, and may let a
-	// running read fail. If snapshot is nil, release is not called, and the member uses Machine.Snapshot.
+	// Pin returns a reader for the bytes that Machine.Snapshot would write now, and their approximate size. It may
+	// be called whenever Snapshot may be, and must return quickly. The reader is used concurrently with all other
+	// methods. The member calls release exactly once; a read that is still in progress may then fail. If snapshot
+	// is nil, the member does not call release, and falls back to Machine.Snapshot.
 	Pin() (snapshot io.ReaderAt, size int64, release func())
 }
 
 // Previewer is implemented by a Machine that prepares for commands before they are committed.
 type Previewer[C any] interface {
-	// Preview gets a command when it enters this member's log. It is only a hint: a command may be left out, or
-	// be replaced by another one, so the state must not depend on it. Preview runs beside all other methods, and
-	// holds up the member. It must not block, panic or change the command.
+	// Preview is called when a command is appended to this member's log. It is only a hint, so the state must not
+	// depend on it: some commands are never previewed, and a previewed command may be overwritten before it
+	// commits. Preview runs concurrently with all other methods, and the member waits for it to return. It must not
+	// block, panic or modify the command.
 	Preview(index uint64, command C)
 }
 
-// Position is a place in the log. Each command has a higher Index than the one before, but not every
-// index belongs to a command. Term is the term of the leader that has accepted the command.
+// Position identifies a log entry. Each command has a higher Index than the one before, but not every index belongs
+// to a command. Term is the term of the leader that has accepted the command.
 type Position struct{ Index, Term uint64 }
 
-// Positioned is implemented by a Machine that needs the place of its commands in the log, for example as
-// a version or a fencing token. Positions begin anew if a backup is restored in another cluster.
+// Positioned is implemented by a Machine that needs the log index and term of its commands, for example as a
+// version or a fencing token. Positions start over if a backup is restored in another cluster.
 type Positioned interface {
-	// At is called before each Apply, with the same position on all members. It is also called before
-	// each Restore, with the position of that snapshot. Members take their snapshots at different
-	// positions, so the state must not depend on that one.
+	// At is called before each Apply, with the same position on all members. It is also called before each Restore,
+	// with the position of that snapshot. Members take their snapshots at different positions, so the state must
+	// not depend on the position of a snapshot.
 	At(Position)
 }
 
-// Digester is implemented by a Machine that can tell whether states are equal. Snapshots cannot: maps, compression
-// and database pages give equal states different bytes. [Member.Verify] then compares digests, and so do the
-// members before a new one gets its vote.
+// Digester is implemented by a Machine that can write its state in a canonical form, so that members can compare
+// their states reliably. Snapshots are not reliable for this: map order, compression and database page layout can
+// give equal states different bytes. With a Digester, [Member.Verify] compares digests instead of snapshots.
+// Digests are also compared before a new member becomes a voter.
 type Digester interface {
-	// Digest is like Machine.Snapshot, but the function must write the same bytes for equal states,
-	// also in other versions of the program.
+	// Digest is like Machine.Snapshot, but the returned function must write the same bytes for equal states, even
+	// across versions of the application.
 	Digest() (func(DigestWriter) error, error)
 }
 
-// DigestWriter computes a hash of the bytes that it gets.
+// DigestWriter computes a hash of the bytes written to it.
 type DigestWriter interface{ io.Writer }
 
 func init() { host.FindExtras = findExtras }

@@ -11,83 +11,87 @@ import (
 
 // AnyMember has those methods of a Member that do not depend on its state machine.
 type AnyMember interface {
-	// Status is Member.Status.
+	// Status returns the member's current status. See [Member.Status].
 	Status() Status
-	// Survey is Member.Survey.
+	// Survey asks all members for their status. See [Member.Survey].
 	Survey(ctx context.Context) []Status
-	// Metrics is Member.Metrics.
+	// Metrics returns the member's current metrics. See [Member.Metrics].
 	Metrics() Metrics
-	// Add is Member.Add.
+	// Add adds a member to the cluster. See [Member.Add].
 	Add(ctx context.Context, id uint64, address string, options ...ChangeOption) error
-	// Replace is Member.Replace.
+	// Replace adds a new member in place of an existing one. See [Member.Replace].
 	Replace(ctx context.Context, former, id uint64, address string, options ...ChangeOption) error
-	// Remove is Member.Remove.
+	// Remove removes a member from the cluster. See [Member.Remove].
 	Remove(ctx context.Context, id uint64, options ...ChangeOption) error
-	// Move is Member.Move.
+	// Move changes a member's address. See [Member.Move].
 	Move(ctx context.Context, id uint64, address string) error
-	// Lead is Member.Lead.
+	// Lead transfers leadership to the given member. See [Member.Lead].
 	Lead(ctx context.Context, id uint64) error
-	// Backup is Member.Backup.
+	// Backup writes a backup of the state to w. See [Member.Backup].
 	Backup(ctx context.Context, w io.Writer) error
-	// Snapshot is Member.Snapshot.
+	// Snapshot makes the member store a snapshot now. See [Member.Snapshot].
 	Snapshot(ctx context.Context) error
-	// Verify is Member.Verify.
+	// Verify checks that all members have the same state. See [Member.Verify].
 	Verify(ctx context.Context) error
-	// Done is Member.Done.
+	// Done returns a channel that is closed when the member has stopped. See [Member.Done].
 	Done() <-chan struct{}
-	// Err is Member.Err.
+	// Err returns the error that stopped the member, if any. See [Member.Err].
 	Err() error
 }
 
-// ChangeOption is an option for a change of the members.
+// ChangeOption is an option for a membership change.
 type ChangeOption int
 
-// Force makes the leader accept a change even if it could leave too few running voters for a
-// majority. If too few are left, the cluster answers nothing until enough voters are back.
-// Without Force, a voter that has reserved a stop with ok-to-stop does not count as running.
-// With it, a call waits at most 30 ticks until a majority knows that the change is committed.
+// Force makes the leader accept a membership change even if it could leave too few running voters for a majority.
+// If that happens, the cluster is unavailable until enough voters are back. Without Force, the leader rejects such
+// a change, and treats a voter as down if it has announced a planned stop ("raftctl ok-to-stop").
+//
+// With Force, the call also waits at most 30 ticks for a majority to learn that the change is committed.
 const Force ChangeOption = 1
 
-// NonVoter makes Add and Replace add a member that never votes or leads. It has the state and takes all
-// calls, but no majority counts it, so it may be far away or down. Add with NonVoter also takes the vote
-// from a voter, and Add without it gives a non-voter a vote. Remove ignores it.
+// NonVoter makes Add and Replace add a member that never votes or leads. A non-voter replicates the state and
+// accepts all calls, but does not count towards a majority, so it may be far away or down. For an existing member,
+// Add with NonVoter demotes a voter, and Add without it promotes a non-voter. Remove ignores this option.
 const NonVoter ChangeOption = 2
 
 func changeOptions(options []ChangeOption) host.ChangeOptions {
 	return host.ChangeOptions{Force: slices.Contains(options, Force), NonVoter: slices.Contains(options, NonVoter)}
 }
 
-// Add adds a member. Its id must never have been used in this cluster, unless a group returns to a [Host]. Start the new member before
-// or after this call, with an empty directory and Config.Join. It first receives the state. When its
-// state machine has caught up, it becomes a voter, and Add returns.
+// Add adds a member. Its id must never have been used in this cluster, unless a [Host] is rejoining a group that it
+// has left. Start the new member before or after this call, with an empty directory and Config.Join. It first
+// receives the state. When its state machine has caught up, it becomes a voter, and Add returns.
 //
-// With the id 0, Add asks the host at the address for its id, and waits until one answers. The address must
-// be spelled as in the Config of that host. If it leads to a host with another address for 20 ticks, or if
-// ctx ends before an answer, the error matches [ErrNoEffect].
+// If id is 0, Add asks the host at address for its id, and waits for a response. The address must be spelled
+// exactly as in that host's Config. The error matches [ErrNoEffect] if that host keeps reporting a different
+// address for 20 ticks, or if ctx is done before it responds.
 //
-// The errors of Add and of the other methods that change the members are like those of Do. After
-// [ErrUnknownOutcome], call Add again. They return nil only when a majority of the voters has stored that the
-// change is committed, so that the cluster can lose its leader and the removed members.
+// Add and the other membership changes return errors like those of [Member.Do]. After [ErrUnknownOutcome], retry
+// the call. They return nil only once a majority of the voters has durably recorded that the change is committed.
+// From then on, it is safe to lose the leader and any removed members.
 func (m *Member[M, C, R]) Add(ctx context.Context, id uint64, address string, options ...ChangeOption) error {
 	return m.member.Add(ctx, id, address, changeOptions(options))
 }
 
-// Replace adds a member in place of another one. The old member is removed at the moment when
-// the new one has caught up and becomes a voter. In place of a non-voter, it becomes a non-voter.
-// If it is a voter already, it keeps its vote, except with Config.Peers, where new members add themselves.
+// Replace adds a new member in place of the member whose id is former. The old member is removed at the moment when
+// the new one has caught up and becomes a voter.
 //
-// With the id 0, Replace asks for the id as Add does. It also waits while the former member answers there.
+// If the old member is a non-voter, the new one becomes a non-voter too. But a new member that is already a voter
+// stays one, unless the cluster uses Config.Peers, where new members add themselves.
+//
+// If id is 0, Replace asks the host at address for its id, as Add does. If the old member is still running at that
+// address, Replace waits for the new one.
 func (m *Member[M, C, R]) Replace(ctx context.Context, former, id uint64, address string, options ...ChangeOption) error {
 	return m.member.Replace(ctx, former, id, address, changeOptions(options))
 }
 
-// Remove removes a member. That member ends with [ErrRemoved], and its id cannot be used again.
+// Remove removes a member. That member stops with [ErrRemoved], and its id cannot be used again.
 func (m *Member[M, C, R]) Remove(ctx context.Context, id uint64, options ...ChangeOption) error {
 	return m.member.Remove(ctx, id, slices.Contains(options, Force))
 }
 
-// Move tells the others that a member gets a new address. Afterwards, restart that member with the
-// new address.
+// Move changes the address that the cluster has recorded for a member. Afterwards, restart that member with the new
+// address.
 func (m *Member[M, C, R]) Move(ctx context.Context, id uint64, address string) error {
 	return m.member.Move(ctx, id, address)
 }

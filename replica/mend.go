@@ -1,26 +1,33 @@
 package replica
 
-// ReportDamage says that the state of the machine is damaged, for example because a reader has found a wrong checksum.
-// It does not wait, and may be called from anywhere, also from the machine. Reports during the repair have no effect.
+// ReportDamage tells the member that its state machine's data is corrupt, for example because a read found a
+// checksum mismatch. It does not block, and may be called from any goroutine, including from the state machine. It
+// has no effect while a repair is in progress.
 //
-// The member then gets the state from another one, and its machine gets no further call until that Restore. Meanwhile
-// the member votes and stores entries, but is not ready, also after a restart. Reads and new commands wait. Other
-// calls fail with raft.ErrDataLoss, and the only member of a cluster ends with that error.
+// The member then repairs the state by fetching a snapshot from another member. The next call to the state machine
+// is the Restore of that snapshot. Until then, even across restarts, the member votes and stores entries, but
+// reports that it is not ready. Reads and new commands wait, and other calls fail with raft.ErrDataLoss. In a
+// single-member cluster, the member stops with that error.
 //
-// An error of a method of the machine counts as a report if it matches raft.ErrDataLoss.
+// Returning an error that matches raft.ErrDataLoss from a state machine method has the same effect as calling
+// ReportDamage.
 func (m *Member[M, C, R]) ReportDamage(cause error) { m.member.ReportDamage(cause) }
 
-// ReportFlaw is for a [Resumer] that cannot read a part of its state. The member warns, but goes on serving.
-// Report nil once the whole state is good.
+// ReportFlaw tells the member that its state machine, a [Resumer], cannot read part of its state. The member shows
+// a warning, but keeps serving. Call ReportFlaw(nil) once the whole state is readable again.
 //
-// If the cause matches raft.ErrDataLoss, it counts as [Member.ReportDamage] as soon as another member offers a good
-// state. Reports wait for that during the first 10 ticks, so that a repeated call waits for the repair.
+// If cause matches raft.ErrDataLoss, the member starts a repair, as after [Member.ReportDamage], as soon as another
+// member offers an intact state. For up to 10 ticks after the first such report, ReportFlaw blocks until the repair
+// starts. So a caller that retries its failed operation waits for the repair instead of failing again.
 func (m *Member[M, C, R]) ReportFlaw(cause error) { m.member.ReportFlaw(cause) }
 
-// Resumer is a [Persistent] machine that checks all that it reads, as raftsql does: damage makes calls fail, but never
-// gives a wrong result. Errors of its Snapshot, Digest and Pin count only as [Member.ReportFlaw].
+// Resumer is implemented by a [Persistent] state machine that can keep serving while part of its state is corrupt.
+// It must verify all data that it reads, as raftsql does, so that corruption causes errors but never wrong results.
+// If its Snapshot, Digest or Pin reports corruption, the member treats that like [Member.ReportFlaw], and keeps
+// serving.
 type Resumer interface {
-	// ResumeDamaged is called now and then while no member can mend a damaged state. It undoes all since the last
-	// Commit, and returns the index of that. If the later commands then succeed, the member serves again.
+	// ResumeDamaged is called periodically while the state is corrupt and no other member can supply an intact
+	// copy. It must roll back to the last Commit, and return that commit's log index. The member then reapplies the
+	// later commands, and resumes serving if they succeed.
 	ResumeDamaged() (uint64, error)
 }

@@ -14,42 +14,46 @@ type Metrics struct {
 	// Group is the number of the member's group on a Host, or 0.
 	Group  uint64
 	Status Status
-	// Commands and Reads count calls that this member has answered. Failed counts calls that
-	// ended with an error, for example because their context ended.
+	// Commands and Reads count the calls that succeeded on this member. Failed counts the calls that returned an
+	// error, for example because their context was cancelled.
 	Commands, Reads, Failed uint64
-	// Shed counts those of the failed calls that ended with ErrOverloaded.
+	// Shed counts the calls that were rejected with ErrOverloaded. They are included in Failed.
 	Shed uint64
-	// Abandoned counts the commands that were already proposed when their callers left. Most of them are still applied.
+	// Abandoned counts the commands whose callers cancelled or timed out after the command was proposed. Most of
+	// these commands are still applied.
 	Abandoned uint64
 	// Elections counts how often this member became the leader.
 	Elections uint64
 	// SnapshotsSaved counts snapshots that this member wrote, SnapshotsSent those that it
 	// offered to members that lag, and SnapshotsReceived those that it installed.
 	SnapshotsSaved, SnapshotsSent, SnapshotsReceived uint64
-	// LogWrites counts how often the log was written and synced. LogBytes is the number of bytes
-	// written, and LogTime the time that it took. All members on a Host share the log, so these
-	// three numbers are those of the Host.
+	// LogWrites counts how often the log was written and synced. LogBytes is the number of bytes written, and
+	// LogTime the time that it took. All members on a Host share the log, so these three numbers cover the whole
+	// Host.
 	LogWrites, LogBytes uint64
 	LogTime             time.Duration
-	// LogFull says that the disk has no room for the log, so commands are refused with ErrFull.
+	// LogFull reports that the disk has no space for the log, so commands are refused with ErrFull.
 	LogFull bool
 	// LogSize is the size of the log's files in bytes, and SnapshotSize that of the newest snapshot.
 	LogSize, SnapshotSize int64
 	// LogSpareSize is the size in bytes of the files that the log keeps for reuse. LogSize does not include them.
 	LogSpareSize int64
-	// CommandTime, ReadTime and SyncTime count how long answered commands, answered reads, and writes of the
-	// log took. Like LogSize, they are those of the Host.
+	// CommandTime, ReadTime and SyncTime are latency histograms of successful commands, successful reads, and
+	// synced log writes. On a Host they cover all groups, as LogSize does.
 	CommandTime, ReadTime, SyncTime Histogram
-	// CertificateEnd is when the certificate in Config.TLS expires, or its authority if that is earlier. It is zero if that is not known.
+	// CertificateEnd is when the certificate in Config.TLS expires, or when its CA expires if that is earlier. It
+	// is zero if that is not known.
 	CertificateEnd time.Time `json:",omitzero"`
-	// ChecksumErrors counts the connections that the Host has closed, because bytes from another member were changed on their way.
+	// ChecksumErrors counts the connections that were closed because data from another member was corrupted in
+	// transit. On a Host, it covers all groups.
 	ChecksumErrors uint64
-	// UncomparedSince is when this member last saw a comparison of the states, also before a restart. Until the first
-	// one, it is when the member first ran with Config.VerifyEvery, or zero.
+	// UncomparedSince is when the members' states were last compared (see Member.Verify), as far as this member
+	// knows. It survives restarts. Before the first comparison, it is when the member first ran with
+	// Config.VerifyEvery set, or zero if it never has.
 	UncomparedSince time.Time `json:",omitzero"`
 }
 
-// Histogram counts durations.
+// Histogram is a latency histogram with cumulative buckets.
 type Histogram struct {
 	Count uint64
 	Sum   time.Duration
@@ -89,7 +93,7 @@ func (m *Member[M, C, R]) counted(kind engine.CallKind, began time.Duration, err
 	}
 }
 
-// Metrics returns the current metrics. After the member has ended, Metrics.Status holds only the ID.
+// Metrics returns the current metrics. After the member has stopped, Metrics.Status holds only the ID.
 func (m *Member[M, C, R]) Metrics() Metrics {
 	certificateEnd := m.host.CertificateEnd() // first, so that the warnings of the status are current
 	status, counts := m.member.Status()

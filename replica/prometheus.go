@@ -6,11 +6,12 @@ import (
 	"time"
 )
 
-// WritePrometheus writes the metrics in the text format of Prometheus. Each series has the label member, and
-// the label group unless Group is 0. For several members on one page, use the function WritePrometheus.
+// WritePrometheus writes the metrics in the Prometheus text format. Each series has the label member, and the label
+// group unless Group is 0. To serve several members from one endpoint, use the package-level function
+// [WritePrometheus].
 func (m Metrics) WritePrometheus(w io.Writer) error { return WritePrometheus(w, m) }
 
-// WritePrometheus writes the metrics of several members as one page, in the text format of Prometheus.
+// WritePrometheus writes the metrics of several members as one scrape response, in the Prometheus text format.
 func WritePrometheus(w io.Writer, members ...Metrics) error {
 	var p page
 	for _, m := range members {
@@ -24,8 +25,8 @@ func WritePrometheus(w io.Writer, members ...Metrics) error {
 	return p.write(w)
 }
 
-// WritePrometheus writes the metrics in the text format of Prometheus. They have the same names as
-// the metrics of a Member.
+// WritePrometheus writes the metrics in the Prometheus text format. They have the same names as the metrics of a
+// Member.
 func (m HostMetrics) WritePrometheus(w io.Writer) error {
 	p := page{labels: fmt.Sprintf(`member="%d"`, m.ID)}
 	p.addCommon(&Metrics{

@@ -6,13 +6,13 @@ import (
 
 // Recovery describes the new cluster that Recover has made.
 type Recovery struct {
-	// ID is the only member of the new cluster.
+	// ID is the id of the only member of the new cluster.
 	ID uint64
-	// Kept is the index of the last command that the member had stored. All later commands are
-	// lost, even if the old cluster had answered them.
+	// Kept is the index of the last command that the member had stored. All later commands are lost, even if the
+	// old cluster had acknowledged them.
 	Kept uint64
-	// Committed is the index of the last command that the member knew to be committed. The commands
-	// after it, up to Kept, take effect too, even if no caller got an answer.
+	// Committed is the index of the last command that the member knew to be committed. The commands after it, up to
+	// Kept, take effect too, even if they were never acknowledged.
 	Committed uint64
 }
 
@@ -21,12 +21,12 @@ type Recovery struct {
 // and [Status.CompareLog]. After Recover, open that member, and add new members. It may have a new
 // address in its Config. The new cluster has a new id.
 //
-// Stop the other old members before you call Recover. If a majority of them still works, there will
-// be two clusters. The old members can never come back, because the recovered member refuses their
-// connections. While they try, both sides report that in Status.Split.
+// Stop the other old members before you call Recover. If a majority of them still works, there will be two
+// clusters. The old members can never come back, because the recovered member refuses their connections. While they
+// keep trying to connect, both sides report that in Status.Split.
 //
-// Recover also accepts a directory that Open refuses, because its member has ended on an older copy.
-// It refuses a member that remembers a damaged state, with an error that matches raft.ErrDataLoss.
+// Recover also accepts a directory that Open rejects because it was found to be an outdated copy. It rejects a
+// directory whose state is marked as corrupt, with an error that matches raft.ErrDataLoss.
 //
 // For the directory of a Host, the error matches [ErrConfig]: use RecoverGroups.
 func Recover(dir string) (r *Recovery, err error) {
@@ -46,14 +46,17 @@ func RecoverGroups(dir string, groups ...uint64) (map[uint64]Recovery, error) {
 	return recovered, err
 }
 
-// RecoverBefore is like [Recover], but drops the commands from an index on. Use it if a command stops all members, and
-// you cannot wait for a corrected program. Pass the Index of the [ApplyError], and the directory of a member that has ended with it.
+// RecoverBefore is like [Recover], but drops the command at index and all later ones. Use it if a command crashes
+// the state machine on all members, and you cannot wait for a fix. Pass the Index of the [ApplyError], and the data
+// directory of a member that stopped with that error.
 //
-// No answered command is lost if no member got past the index. Otherwise all that such a member has answered since is lost.
-// The dropped commands are saved in dir, in the file replica.dropped-GROUP-INDEX.jsonl. After an error, repeat the call.
+// No acknowledged command is lost if no member got past the index. If one did, the commands that it acknowledged
+// from that index on are lost. The dropped commands are saved in dir, in the file
+// replica.dropped-GROUP-INDEX.jsonl. After an error, repeat the call.
 //
-// It refuses if a snapshot or the database of a [Persistent] machine includes the index. If the process was killed, only
-// the next [Open] can check the database. For the directory of a [Host], use [RecoverGroupBefore].
+// RecoverBefore fails if a snapshot or the database of a [Persistent] state machine already includes the command at
+// index. If the process was killed, only the next [Open] can check the database. For the directory of a [Host], use
+// [RecoverGroupBefore].
 func RecoverBefore(dir string, index uint64) error { return host.RecoverBefore(dir, index) }
 
 // RecoverGroupBefore is like [RecoverBefore], for one group of a [Host] that is not running.
@@ -65,12 +68,12 @@ func RecoverGroupBefore(dir string, group, index uint64) error {
 // ascending number. The directory of a member has one group, with the number 0, or none if the member
 // has never taken part in a cluster.
 //
-// Each Status holds what is stored: it has no Leader and no Applied, and its Members include changes
-// that may not be committed. Warnings holds the error with which the member has ended after a loss of data,
-// if that keeps it from starting, and any known damage of its state.
-// Stopped is empty, unless the data of that group are damaged. The error
-// matches raft.ErrDataLoss if the whole log is damaged, and raftlog.ErrLocked if the directory is in use.
-// A read that fails is an error of the call, and never matches raft.ErrDataLoss.
+// Each Status holds only what is stored on disk: Leader and Applied are 0, and Members may reflect uncommitted
+// membership changes. Warnings reports any known corruption of the state, and any earlier data loss that prevents
+// the member from starting. Stopped is empty unless the group's data is corrupt.
+//
+// The error matches raft.ErrDataLoss if the whole log is corrupt, and raftlog.ErrLocked if the directory is in use.
+// An I/O error while reading fails the whole call, and never matches raft.ErrDataLoss.
 func Inspect(dir string) (all []GroupStatus, err error) {
 	groups, err := host.Inspect(dir)
 	return groupStatusOf(groups), err

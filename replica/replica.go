@@ -35,9 +35,9 @@ type pending[R any] struct {
 	result R
 }
 
-// Open starts a member from the data in cfg.Dir. The state machine must be new, and nothing else
-// may change it until the member ends. To begin with existing data, call [Member.Restore]: other members
-// never get a state that the machine had before Open.
+// Open starts a member from the data in cfg.Dir. The state machine must be new, and nothing else may change it
+// until the member stops. To begin with existing data, call [Member.Restore]: data that is already in the state
+// machine before Open is never replicated.
 //
 // Open returns when the newest snapshot is restored. The log is applied afterwards. ctx limits only
 // the time until Open returns. The error matches [ErrConfig] if the Config or the state machine
@@ -66,22 +66,22 @@ func Open[M Machine[C, R], C, R any](ctx context.Context, cfg Config, machine M)
 	return m, nil
 }
 
-// Do applies a command on all members, and returns its result. It waits during elections, and while
-// too many other calls run, until ctx ends. The command takes effect once or not at all. The caller
-// may modify the command after Do has returned.
+// Do applies a command on all members, and returns its result. It waits during elections, and while too many other
+// calls run, until ctx is done. The command takes effect once or not at all. The caller may modify the command
+// after Do has returned.
 //
-// Do refuses a command, with [ErrNoEffect], if Apply would not get it as it was given: for example an
-// int in a field of type any, or text that is not valid UTF-8. See Commands in the package comment.
+// Do refuses a command, with [ErrNoEffect], if encoding and decoding would change it: for example an int in a field
+// of type any, or text that is not valid UTF-8. See Commands in the package comment.
 //
-// Under lasting overload, Do refuses a command that might miss the deadline of ctx, with [ErrOverloaded].
+// Under sustained overload, Do refuses a command that might miss the deadline of ctx, with [ErrOverloaded].
 //
-// If Do fails, its error matches [ErrNoEffect] or [ErrUnknownOutcome]. [ErrNoEffect]: the command was not
-// applied and never will be. [ErrUnknownOutcome]: it may have been applied, or may be applied later.
-// If ctx ended, the error also matches ctx.Err(), and says what Do was waiting for. If this member
-// has ended, the error also matches [ErrClosed] or the error that Err returns.
+// If Do fails, its error matches [ErrNoEffect] or [ErrUnknownOutcome]. [ErrNoEffect]: the command was not applied
+// and never will be. [ErrUnknownOutcome]: it may have been applied, or may be applied later. If ctx is done, the
+// error also matches ctx.Err(), and says what Do was waiting for. If this member has stopped, the error also
+// matches [ErrClosed] or the error that Err returns.
 //
-// An encoded command may have 16 MiB. Calls wait while 8,192 commands and reads of this member are under way. They
-// also wait while the proposed commands reach 16 MiB on a follower, 4 MiB on a leader, or 32 MiB on a whole Host.
+// An encoded command may be at most 16 MiB. Calls wait while 8,192 commands and reads of this member are in flight.
+// They also wait while pending proposals total 16 MiB on a follower, 4 MiB on a leader, or 32 MiB on a whole Host.
 func (m *Member[M, C, R]) Do(ctx context.Context, command C) (result R, err error) {
 	began := time.Since(m.opened)
 	defer func() { m.counted(engine.CallCommand, began, err) }()
@@ -118,12 +118,12 @@ func (m *Member[M, C, R]) recycle(p *pending[R]) {
 	m.pending.Put(p)
 }
 
-// Read calls f with the state machine. Its state includes every command that was answered before
-// the call, on any member: Read is linearizable. It waits during elections, until ctx ends.
-// It fails with [ErrFull] if a lack of room keeps this member from catching up for 2 seconds.
+// Read performs a linearizable read: it calls f with the state machine, once that has applied every command that
+// any member acknowledged before the call. During an election, Read waits until there is a leader or ctx is done.
+// It fails with [ErrFull] if a full disk prevents this member from catching up for 2 seconds.
 //
-// f must not change the machine, must not keep references to its data, and must not call methods of
-// this member other than Seen and Version. No command is applied while f runs.
+// f must not change the state machine, must not keep references to its data, and must not call methods of this
+// member other than Seen and Version. No command is applied while f runs.
 func (m *Member[M, C, R]) Read(ctx context.Context, f func(M)) (err error) {
 	asked := host.Since(m.opened)
 	defer func() { m.counted(engine.CallRead, asked.Steady, err) }()
@@ -139,13 +139,13 @@ func (m *Member[M, C, R]) Read(ctx context.Context, f func(M)) (err error) {
 	return err
 }
 
-// ReadStale is like Read, but the state may be older, by up to maxAge: it includes every command
-// that was answered more than maxAge ago. If this member's state is new enough, ReadStale sends no
-// messages, and waits only if the state machine is being changed at that moment, until ctx ends. Time
-// during which the computer was suspended counts towards the age. Only a Read shows how old the state is, so
-// the first call after a start needs a majority.
+// ReadStale is like Read, but accepts a state that is up to maxAge out of date: f sees every command that was
+// acknowledged more than maxAge ago. If a linearizable read has confirmed this member's state within maxAge,
+// ReadStale sends no messages. It then waits only for a state machine update that is in progress, or until ctx is
+// done. Otherwise it calls Read, so the first call after startup needs a majority.
 //
-// If all clocks of the computer stand still while it is suspended, the state can be older than maxAge.
+// Time during which the server was suspended counts towards the age. But if all of the server's clocks stop while
+// it is suspended, the state can be older than maxAge.
 func (m *Member[M, C, R]) ReadStale(ctx context.Context, maxAge time.Duration, f func(M)) error {
 	if !m.fresh.Within(host.Since(m.opened), maxAge) {
 		return m.Read(ctx, f)
@@ -153,8 +153,9 @@ func (m *Member[M, C, R]) ReadStale(ctx context.Context, maxAge time.Duration, f
 	return m.ReadLocal(ctx, f)
 }
 
-// ReadLocal is like Read, but sends no messages, and works without a majority. The state may have any age. Just
-// after a start, it may even be older than the one before. [Member.ReadAfter] with the zero Token waits for the replay.
+// ReadLocal is like Read, but sends no messages, and works without a majority. The state may be arbitrarily stale.
+// While the member replays its log after a restart, the state may even be older than before the restart. To wait
+// for the replay, use [Member.ReadAfter] with the zero Token.
 //
 // Even in a healthy cluster, ReadLocal on a follower can see a command up to 50 ms later than the leader does.
 // Commands sent through that follower have no such delay.
@@ -165,31 +166,31 @@ func (m *Member[M, C, R]) ReadLocal(ctx context.Context, f func(M)) error {
 	return m.member.See(ctx, func() { f(m.typed.Machine) })
 }
 
-// Wait is like Read, but calls `until` again whenever the state has changed, until it returns true.
-// Commands are applied in batches, so Wait may miss a state that a later command has already undone.
-// The rules for the function of Read apply.
+// Wait is like Read, but calls `until` again whenever the state has changed, until it returns true. Commands are
+// applied in batches, so Wait may miss a state that a later command has already undone. The callback has the same
+// restrictions as that of [Member.Read].
 func (m *Member[M, C, R]) Wait(ctx context.Context, until func(M) bool) error {
 	read := func(f func()) error { return m.Read(ctx, func(M) { f() }) }
 	return m.member.Wait(ctx, read, func() bool { return until(m.typed.Machine) })
 }
 
-// Close ends this member, and waits until it has ended. A leader first hands over to another
-// member, so that the others need not wait for an election timeout. Close waits for the command
-// that is being applied, but not for those behind it. Unfinished calls end with errors that match
-// [ErrClosed]. Close returns the same error as Err.
+// Close shuts down this member, and waits until it has stopped. A leader first transfers leadership to another
+// member, so that the others need not wait for an election timeout. Close waits for the command that is being
+// applied, but not for those queued after it. Unfinished calls fail with errors that match [ErrClosed]. Close
+// returns the same error as Err.
 func (m *Member[M, C, R]) Close() error {
 	m.member.Stop()
 	<-m.done
 	return m.Err()
 }
 
-// Done returns a channel that is closed when this member has ended: because of Close or an
-// error, or because the cluster removed it.
+// Done returns a channel that is closed when this member has stopped: because of Close or an error, or because the
+// cluster removed it.
 func (m *Member[M, C, R]) Done() <-chan struct{} { return m.done }
 
-// Err returns why this member has ended without Close: for example an ApplyError, an error that
-// matches [ErrRemoved], or an error of the disk. It returns nil while the member runs. After Close,
-// it returns nil unless the log could not be closed.
+// Err returns the error that made this member stop on its own: for example an ApplyError, an error that matches
+// [ErrRemoved], or a disk error. It returns nil while the member runs. After Close, it returns nil unless the log
+// could not be closed.
 func (m *Member[M, C, R]) Err() error {
 	if !notify.IsClosed(m.done) {
 		return nil

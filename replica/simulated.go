@@ -2,7 +2,8 @@ package replica
 
 import "github.com/raft/raft/internal/replicasim"
 
-// Simulated is for package rafttest. Its result is internal, and may change with any version.
+// Simulated adapts a state machine to the simulator of package rafttest. Its result is internal, and may change
+// with any version.
 //
 // Deprecated: To test a state machine, use rafttest.Machine or rafttest.Cluster.
 func Simulated[M Machine[C, R], C, R any](create func(dir string) M) (replicasim.Machines, error) {

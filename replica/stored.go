@@ -6,29 +6,35 @@ import (
 	"github.com/raft/raft/internal/replica/host"
 )
 
-// Stored reads the directory of a member that is not running, for a tool that gets its state out.
+// Stored gives read access to the data directory of a stopped member, for tools that export its state. See
+// [ReadStored].
 type Stored struct{ stored *host.Stored }
 
-// ReadStored calls f, and returns its error. The member cannot start meanwhile. ReadStored changes nothing in dir, so the
-// disk may be full or read-only, and it opens no connection.
+// ReadStored opens the data directory of a stopped member, calls f with it, and returns the error of f. The member
+// cannot start during the call. ReadStored writes nothing to dir, so the disk may be full or read-only. It opens no
+// network connection.
 //
-// The error matches raftlog.ErrLocked if the member runs, raft.ErrDataLoss if nothing is left of its log, and [ErrConfig] if dir is
-// not the directory of a member. Other damage is an error of [Stored.Replay], if it matters there.
+// The error matches raftlog.ErrLocked if the member runs, raft.ErrDataLoss if nothing is left of its log, and
+// [ErrConfig] if dir is not the directory of a member. Any other corruption is reported by [Stored.Replay], if it
+// affects the replay.
 func ReadStored(dir string, f func(*Stored) error) error {
 	return host.ReadStored(dir, func(s *host.Stored) error { return f(&Stored{s}) })
 }
 
-// Replay brings a state up to date that includes the log up to the index `applied`, or is empty for 0. In the order of
-// the log, it calls restore with the input of Machine.Restore, and apply with each encoded command. It stops at their first error.
+// Replay brings the caller's copy of the state up to date from the stored snapshots and log. applied is the last
+// log index that the copy already includes, or 0 if it is empty. In log order, Replay calls restore with each
+// snapshot to load, as for Machine.Restore, and apply with each encoded command. It stops at the first error from
+// either function.
 //
-// It passes only entries that are known to be committed. For a lone voter, these are all. Any other member stores its commit
-// index with its next write, so the last commands may be left out. Entries up to `committed` count as committed, too.
+// Only entries that are known to be committed are replayed. If the member was the only voter, that is all entries.
+// Otherwise the last commands may be omitted, because a member stores its commit index only with its next log
+// write. If you know a higher commit index, pass it as committed.
 //
-// In a damaged log, it goes on up to the first lost entry after `applied`. If the damage may have changed the result, the
-// error matches raft.ErrDataLoss. The last commands that it has passed may then be uncommitted.
+// If the log is corrupt, Replay stops at the first lost entry after applied. If the corruption may have affected
+// the result, the error matches raft.ErrDataLoss, and the last replayed commands may be uncommitted.
 func (s *Stored) Replay(applied, committed uint64, restore func(io.Reader) error, apply func(command []byte) error) error {
 	return s.stored.Replay(host.Replay{Applied: applied, Committed: committed, Restore: restore, Apply: apply})
 }
 
-// Reached returns the index up to which the latest Replay has brought the state so far, even if it has failed.
+// Reached returns the log index that the most recent call of Replay has reached so far, even if that call failed.
 func (s *Stored) Reached() uint64 { return s.stored.Reached() }

@@ -14,10 +14,10 @@ type Future[R any] struct {
 	result     R
 }
 
-// Done returns a channel that is closed when Result no longer waits.
+// Done returns a channel that is closed when the result is available.
 func (f *Future[R]) Done() <-chan struct{} { return f.submission.Done() }
 
-// Result waits until the command or its context has ended, and returns what Do would have returned.
+// Result waits until the command completes or its context is done, and returns what Do would have returned.
 func (f *Future[R]) Result() (result R, err error) {
 	if err := f.submission.Wait(); err != nil {
 		return result, err
@@ -26,17 +26,18 @@ func (f *Future[R]) Result() (result R, err error) {
 }
 
 // Submit is like Do, but does not wait for the result. It waits only while 8,192 calls or 32 MiB of submitted
-// commands are under way. ctx limits the whole command, so do not cancel it before the Future is done.
+// commands are in flight. ctx limits the whole command, so do not cancel it before the Future is done.
 //
-// A command is never applied before one that this Member has got from an earlier Submit, whatever leaders
-// change. That holds for a later Do, too.
+// Commands submitted to one Member are applied in the order of submission, even across leader changes. A later Do
+// on that Member is also ordered after them.
 //
-// If a command fails, later ones go on. After [ErrNoEffect] it is left out; after [ErrUnknownOutcome] it is
-// applied in its place, or left out. But the end of a context leaves no gap: if it keeps a command from being
-// applied, then all later ones with that context or one derived from it, too. That includes a Do.
+// A failed command does not stop later ones. After [ErrNoEffect], it is skipped; after [ErrUnknownOutcome], it is
+// either applied in order or skipped. Cancellation is the exception: if a command is skipped because its context is
+// done, so are all later commands with that context or one derived from it, including those passed to Do.
 //
-// If so many callers cancel that most work is in vain, a command may fail with [ErrOverloaded], unless another waiting
-// command has the same context. Later commands go on then. A context that cannot be cancelled prevents this.
+// If so many callers cancel that most work is wasted, the member sheds load: a command may fail with
+// [ErrOverloaded] while later commands proceed. A command is not shed in this way if its context cannot be
+// cancelled, or is shared with another waiting command.
 func (m *Member[M, C, R]) Submit(ctx context.Context, command C) *Future[R] {
 	f := &Future[R]{}
 	f.submission.Prepare((*counter[M, C, R])(m), time.Since(m.opened))

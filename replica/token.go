@@ -14,8 +14,9 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// Token names a point in the history of one cluster or group. It is valid on all its members, and outlasts their restarts.
-// The zero Token is the beginning. Its text form fits into a cookie, a URL or a file, and is no secret.
+// Token identifies a position in the log of one cluster or group, for [Member.ReadAfter] and [Member.Commands]. It
+// is valid on all members, and across restarts. The zero Token is the beginning of the log. Its text form is
+// suitable for a cookie, a URL or a file, and need not be kept secret.
 type Token struct{ at host.Token }
 
 // The text of a token is the cluster, the index, and a checksum of both, in base64.
@@ -31,13 +32,14 @@ func (t Token) String() string {
 	return base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b)))
 }
 
-// Index returns the place of the token in the log of its cluster: see [Position].
+// Index returns the log index that the token refers to: see [Position].
 func (t Token) Index() uint64 { return t.at.Index }
 
 // MarshalText returns the result of [Token.String], and never fails.
 func (t Token) MarshalText() ([]byte, error) { return []byte(t.String()), nil }
 
-// UnmarshalText reads the text form. It ignores space around it. If the text is damaged, it returns an error, and leaves t as it is.
+// UnmarshalText parses the text form, ignoring surrounding white space. If the text is not a valid token, it
+// returns an error and leaves t unchanged.
 func (t *Token) UnmarshalText(text []byte) error {
 	text = bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff")))
 	var read Token
@@ -51,19 +53,25 @@ func (t *Token) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// Seen returns a token that covers every call that this member has answered since its start. It never waits.
+// Seen returns a token for a log position that includes every command and read that this member has completed since
+// it started. Pass it to [Member.ReadAfter] on any member to read a state that is at least as recent. Seen never
+// blocks.
 //
-// The function of a read may call it. The token then names exactly the state that this function sees.
+// Seen may be called from the callback of a read. The token then identifies exactly the state that the callback
+// sees.
 func (m *Member[M, C, R]) Seen() Token { return Token{m.member.Seen()} }
 
-// ReadAfter calls f with a state that includes all that the token covers. So a client that keeps the result of [Member.Seen]
-// after each call reads its own writes, and never goes back in time, on any member.
+// ReadAfter calls f with a state that is at least as recent as the token t. A client that saves the result of
+// [Member.Seen] after each call, and passes it to ReadAfter, gets read-your-writes and monotonic reads on any
+// member.
 //
-// If this member has reached the token, ReadAfter sends no message, and needs no majority. It may then miss the writes of
-// other clients, for any time. Otherwise, or if the token is from another cluster, it is the same as [Member.Read].
+// If this member has reached the token, ReadAfter sends no message, and needs no majority. The state may then lag
+// arbitrarily far behind the writes of other clients. Otherwise, or if the token is from another cluster, it is the
+// same as [Member.Read].
 //
-// After a start, ReadAfter waits until this member has replayed its log, even with the zero Token. That needs no
-// majority, but without one the state may lack the last commands before the stop. A new member must first catch up.
+// After startup, ReadAfter waits until this member has replayed its log, even with the zero Token. That needs no
+// majority, but without one the state may lack the last commands from before the restart. A new member must first
+// catch up.
 func (m *Member[M, C, R]) ReadAfter(ctx context.Context, t Token, f func(M)) error {
 	if err := m.member.AwaitReplay(ctx); err != nil {
 		return err
@@ -78,15 +86,16 @@ func (m *Member[M, C, R]) ReadAfter(ctx context.Context, t Token, f func(M)) err
 type Committed[C any] struct {
 	// Command is a copy, which the caller may keep and change.
 	Command C
-	// Token is the point just after the command.
+	// Token is the log position just after the command. Pass it to Member.Commands to resume from there.
 	Token Token
 }
 
-// Commands yields the commands after a token, exactly as Apply got them, and then waits for more. It reads the log of
-// this member, so a slow loop delays no other caller. The loop may call any method of the member.
+// Commands yields the commands after a token, exactly as they were passed to Apply, and then waits for more. It
+// reads the log of this member, so a slow loop delays no other caller. The loop may call any method of the member.
 //
-// The sequence always ends with an error: that of ctx, the reason why this member has ended, or one that matches [ErrGap].
-// After a gap, copy the state in a [Member.Read], and call [Member.Seen] there for the token to go on with.
+// The sequence always ends with an error: that of ctx, the reason why this member has stopped, or one that matches
+// [ErrGap]. After ErrGap, copy the state in a [Member.Read] callback, and call [Member.Seen] in the same callback
+// to get the token to resume from.
 func (m *Member[M, C, R]) Commands(ctx context.Context, after Token) iter.Seq2[Committed[C], error] {
 	return func(yield func(Committed[C], error) bool) {
 		err := m.member.Commands(ctx, after.at, func(e *raftpb.Entry, at host.Token) bool {

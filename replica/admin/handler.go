@@ -22,43 +22,47 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-// Options configure a handler. With the zero value, it only reads.
+// Options configure a handler. With the zero value, the handler is read-only.
 type Options struct {
-	// Token lets requests with the header "Authorization: Bearer " + Token change the cluster, and get
-	// backups. Use at least 16 random characters. White space, a byte-order mark and quotation marks around
-	// it are ignored. If it is malformed, the cause is logged, and given as the answer to each change.
+	// Token lets requests with the header "Authorization: Bearer " + Token change the cluster, and get backups. Use
+	// at least 16 random characters. White space, a byte-order mark and quotation marks around it are ignored. If
+	// it is malformed, the cause is logged, and returned as the error of every request for a change.
 	Token string
 
-	// Authorize is the program's own check, for example of a cookie or a client certificate. It is called
-	// for requests without the Token. If it returns nil, the request may do everything. The text of an error is sent to the client.
+	// Authorize is the application's own authorization check, for example of a cookie or a client certificate. It
+	// is called for requests without the Token. If it returns nil, the request may do everything. The text of an
+	// error is sent to the client.
 	Authorize func(*http.Request) error
 
-	// Hosts are the host names under which the handler is reached, beside IP addresses and localhost. Without
-	// TLS, Authorize is asked only about requests for these hosts: a foreign site could otherwise point its own name at
-	// this server (DNS rebinding). If Hosts is set, the same rule holds for reading.
+	// Hosts lists the host names allowed in a request's Host header, in addition to IP addresses and localhost.
+	// This prevents DNS rebinding attacks. Without TLS or the Token, a request for any other name is rejected
+	// before Authorize is called. If Hosts is set, the check also applies to read-only requests.
 	Hosts []string
 
-	// Private makes status, groups and metrics need Token or Authorize, too.
+	// Private makes the read-only routes (status, groups and metrics) require the Token or approval by Authorize,
+	// too.
 	Private bool
 
-	// Restore enables the route restore. It must pass r and a new machine to replica.Member.Restore, of the given
-	// group on a Host.
+	// Restore enables the "restore" route. The function must call replica.Member.Restore with r and a new state
+	// machine. On a Host, it must use the member of the given group.
 	Restore func(ctx context.Context, group uint64, r io.Reader) error
 
-	// Shell enables the route shell. Set it to the method Shell of a raftsql.DB. An answer that is not nil is sent
-	// with the status 200, and must then describe the error itself.
+	// Shell enables the "shell" route, which runs SQL scripts. Set it to the Shell method of a raftsql.DB. A
+	// non-nil result is sent with HTTP status 200 even if the function also returns an error, so the result must
+	// describe that error.
 	Shell func(ctx context.Context, script string, write bool) (json.RawMessage, error)
 
-	// Metrics, if set, adds the series of the program to the route metrics, in the text format of Prometheus.
+	// Metrics, if set, appends the application's own metrics to the response of the "metrics" route. It must write
+	// the Prometheus text format.
 	Metrics func(io.Writer) error
 
-	// Logger gets a line for each change, backup and script. Default: slog.Default().
+	// Logger receives one line for each change to the cluster, backup and SQL script. Default: slog.Default().
 	Logger *slog.Logger
 }
 
 // Target is a *replica.Member, a replica.AnyMember, or a *replica.Host.
 type Target interface {
-	// Done returns a channel that is closed when the target has ended.
+	// Done returns a channel that is closed when the target has stopped.
 	Done() <-chan struct{}
 }
 

@@ -32,44 +32,52 @@ type Level string
 // The values of Level.
 const (
 	OK       Level = "ok"
-	Warning  Level = "warning"  // commands are answered, or wait for a usual election; but something needs attention
-	Critical Level = "critical" // commands are not answered, or states differ
+	Warning  Level = "warning"  // something needs attention, but commands succeed, or only wait for a normal election
+	Critical Level = "critical" // commands cannot complete, or the members' states have diverged
 )
 
-// Status describes a cluster, a group of a Host, or all groups of a Host. Its texts are for people, and may change.
+// Status describes a cluster, a group of a Host, or all groups of a Host. Its texts are human-readable, and may
+// change between releases.
 type Status struct {
-	// Asked is the member or host that has answered.
+	// Asked is the id of the member or host that served this request.
 	Asked ID `json:"asked"`
-	// Cluster is replica.Status.Cluster. Group is set for one group of a Host.
+	// Cluster is the cluster's unique id. Group is the group number, and is set only if the Status describes one
+	// group of a Host.
 	Cluster string `json:"cluster,omitempty"`
 	Group   *ID    `json:"group,omitempty"`
 	Level   Level  `json:"level"`
-	// Summary says in one line who is in trouble, who leads, and how many failures are tolerated. Advice says what to do, the most urgent first.
+	// Summary says in one line which members have problems, which is the leader, and how many failures are
+	// tolerated. Advice says what to do, the most urgent first.
 	Summary string   `json:"summary"`
 	Advice  []string `json:"advice"`
-	// Split is replica.Status.Split of a member that has answered. It is empty if Totals is set.
+	// Split describes a split brain after a recovery, if any member reports one: see replica.Status.Split. It is
+	// empty in the Status of a whole Host.
 	Split string `json:"split,omitempty"`
-	// Leader is 0 if there is none.
+	// Leader is the id of the leader, or 0 if there is none.
 	Leader ID     `json:"leader"`
 	Term   uint64 `json:"term"`
-	// Working of the Voters answer, and Needed are a majority. Spare more may fail; it is negative without a majority.
-	// A voter that answers, but is unfit, counts as failed for Spare.
+	// Voters is the number of voters, Working is how many of them respond, and Needed is the size of a majority.
+	// Spare is how many more voter failures the cluster can tolerate; it is negative without a majority. For Spare,
+	// a voter that responds but is unhealthy (StateUnfit) counts as failed.
 	Voters  int `json:"voters"`
 	Working int `json:"working"`
 	Needed  int `json:"needed"`
 	Spare   int `json:"spare"`
 	// Members are sorted by address.
 	Members []Member `json:"members"`
-	// Totals is set if the Status describes all groups of a Host. Members are then the hosts of these groups,
-	// Spare is the lowest of any group, and the fields from Leader to Needed are 0.
+	// Totals counts a Host's groups by health level. It is set only if the Status describes a whole Host rather
+	// than one group. In that case, Members lists hosts instead of members, Spare is the minimum over all groups,
+	// and Leader, Term, Voters, Working and Needed are 0.
 	Totals *Totals `json:"totals,omitempty"`
-	// HasPeers says that the asked member runs with Config.Peers, so new members add themselves.
+	// HasPeers reports that the member that served this request runs with Config.Peers, so new members add
+	// themselves.
 	HasPeers bool `json:"has_peers,omitempty"`
-	// Locked is the error that a change would get with the credentials of this request, or nil.
+	// Locked is nil if this request's credentials allow changes to the cluster. Otherwise it is the error that a
+	// change would return.
 	Locked *Error `json:"locked,omitempty"`
 }
 
-// Role is the part that a member has in its cluster.
+// Role is a member's role in its cluster, such as leader or follower.
 type Role string
 
 // The values of Role.
@@ -77,23 +85,23 @@ const (
 	RoleLeader   Role = "leader"
 	RoleFollower Role = "follower"
 	RoleNonVoter Role = "non-voter"
-	RoleJoining  Role = "joining" // it becomes a voter when it has caught up
-	RoleHost     Role = "host"    // the Status describes all groups of a Host
+	RoleJoining  Role = "joining" // a new member that becomes a voter when it has caught up
+	RoleHost     Role = "host"    // the entry describes a host, in the Status of a whole Host
 )
 
-// State says how a member is doing.
+// State summarizes a member's health.
 type State string
 
 // The values of State.
 const (
 	StateUp       State = "up"
-	StateLagging  State = "lagging" // by more than 10,000 entries
-	StateWaiting  State = "waiting" // it is new, and does not take part yet
+	StateLagging  State = "lagging" // more than 10,000 entries behind the leader
+	StateWaiting  State = "waiting" // a new member that has not joined the cluster yet
 	StateDiverged State = "diverged"
 	StateSilent   State = "silent"
-	StateUnfit    State = "unfit"    // it runs, but cannot help a majority: see replica.MemberStatus.Unfit
-	StateImpaired State = "impaired" // it counts, but has a replica.MemberStatus.Trouble
-	StateUnready  State = "unready"  // see replica.Status.Unready
+	StateUnfit    State = "unfit"    // running, but too unhealthy to count towards a majority: see replica.MemberStatus.Unfit
+	StateImpaired State = "impaired" // counts towards a majority, but has a health problem: see replica.MemberStatus.Trouble
+	StateUnready  State = "unready"  // running, but not ready for traffic: see replica.Status.Unready
 )
 
 // Member describes a member, or a host.
@@ -104,28 +112,34 @@ type Member struct {
 	State   State  `json:"state"`
 	// Problem explains a State other than StateUp.
 	Problem string `json:"problem,omitempty"`
-	// Version is replica.MemberStatus.Version, in decimal. It is set only while the members have different ones.
+	// Version is the member's application version (replica.Config.Version), in decimal. It is set only while the
+	// members run different versions.
 	Version string `json:"version,omitempty"`
-	// Differs is replica.MemberStatus.Differs.
+	// Differs reports whether the member's snapshot differed from those of most members when they were last
+	// compared. See replica.MemberStatus.Differs.
 	Differs bool `json:"differs,omitempty"`
-	// Warnings are replica.Status.Warnings, and connections of this member that fail.
+	// Warnings lists the member's own warnings (replica.Status.Warnings), and its failing connections to other
+	// members.
 	Warnings []string `json:"warnings,omitempty"`
-	// SilentSeconds is for how long the member has been silent, or 0 if that is not known.
+	// SilentSeconds is how long the member has been unresponsive, or 0 if that is not known.
 	SilentSeconds float64 `json:"silent_seconds,omitempty"`
-	// Lag is the number of committed entries that the member has not applied, or nil if that is not known.
-	// For the host that was asked, it is the sum over its groups. For another host, it counts the committed
-	// entries that this one has not stored, in the groups that the asked host leads.
+	// Lag is the number of committed entries that the member has not applied, or nil if that is not known. For the
+	// local host, which served the request, it is the sum over all groups. For a remote host, it is the number of
+	// committed entries that the remote host has not stored, in the groups that the local host leads.
 	Lag *uint64 `json:"lag,omitempty"`
-	// Usage is nil if the member has not reported it. For hosts, only the route groups sets it.
+	// Usage holds load and disk statistics, or is nil if the member has not reported them. For hosts, only the
+	// "groups" route sets it.
 	Usage *Usage `json:"usage,omitempty"`
-	// Log is the member's own report. It is nil for a host, and for a member that is silent.
+	// Log holds the log indexes and terms that the member reported. It is nil for a host, and for a member that did
+	// not respond.
 	Log *Log `json:"log,omitempty"`
-	// Groups is the number of groups that a host shares with the one that was asked. It leads Leads of them.
+	// Groups is the number of groups that this host shares with the host that served the request. Leads is how many
+	// of them this host leads.
 	Groups int `json:"groups,omitempty"`
 	Leads  int `json:"leads,omitempty"`
 }
 
-// Log holds the fields of replica.Status with the same names.
+// Log describes a member's Raft log. Its fields have the same meaning as in replica.Status.
 type Log struct {
 	Term       uint64 `json:"term"`
 	FirstIndex uint64 `json:"first_index"`
@@ -161,10 +175,11 @@ type Totals struct {
 	Critical int `json:"critical"`
 }
 
-// Groups is the Status of a Host, with a part of the list of its groups.
+// Groups is the Status of a Host, with one page of the list of its groups.
 type Groups struct {
 	Status
-	// Groups are sorted by their trouble, the worst first, and then by number. Offset of them come before this part.
+	// Groups is one page of the host's groups, sorted by severity, worst first, and then by number. Offset is the
+	// number of groups before this page.
 	Groups []Group `json:"groups"`
 	Offset int     `json:"offset"`
 }
@@ -175,7 +190,7 @@ type Group struct {
 	Level Level `json:"level"`
 	// Problem explains a Level other than OK.
 	Problem string `json:"problem,omitempty"`
-	// The following fields are those of Status and Log.
+	// The following fields have the same meaning as in Status and Log.
 	Leader    ID     `json:"leader"`
 	Term      uint64 `json:"term"`
 	Voters    int    `json:"voters"`
@@ -184,31 +199,31 @@ type Group struct {
 	Applied   uint64 `json:"applied"`
 }
 
-// Change is the body of add, replace, remove, move and lead.
+// Change is the JSON request body of the add, replace, remove, move and lead routes.
 type Change struct {
-	// Member is a present member: its address, or its id in decimal digits.
+	// Member identifies an existing member, by its address or by its id in decimal.
 	Member string `json:"member,omitempty"`
-	// ID and Address are those of a new member. The ID may be left out. The call then means the present
-	// member at that Address, or else asks the host there for its id, for up to a minute.
+	// ID and Address identify a new member. If ID is omitted, the handler uses the id of the existing member at
+	// Address. If there is none, it asks the host at Address for its id, and waits up to a minute for a response.
 	ID      ID     `json:"id,omitempty"`
 	Address string `json:"address,omitempty"`
-	// NonVoter and Force are the options of package replica with these names.
+	// NonVoter and Force select the options replica.NonVoter and replica.Force.
 	NonVoter bool `json:"non_voter,omitempty"`
 	Force    bool `json:"force,omitempty"`
 }
 
-// Result is the answer to a POST that has succeeded.
+// Result is the response to a successful POST.
 type Result struct {
 	// Message says what was done.
 	Message string `json:"message"`
 }
 
-// Error is the answer to a request that has failed.
+// Error is the response to a failed request.
 type Error struct {
-	// Message names the cause, for people.
+	// Message is a human-readable description of the cause.
 	Message string `json:"error"`
 	Code    Code   `json:"code"`
-	// UnknownOutcome says that the call may have had an effect, or may have one later. Repeat it.
+	// UnknownOutcome reports that the call may have had an effect, or may have one later. Retry the request.
 	UnknownOutcome bool `json:"unknown_outcome,omitempty"`
 }
 
@@ -222,10 +237,10 @@ type Code string
 const (
 	CodeInvalid     Code = "invalid"     // 400: the request is malformed or incomplete
 	CodeToken       Code = "token"       // 401: the token is missing or wrong
-	CodeForbidden   Code = "forbidden"   // 403: no token would help
+	CodeForbidden   Code = "forbidden"   // 403: the request is not allowed, and a token would not change that
 	CodeNotFound    Code = "not-found"   // 404: there is no such route, group or member
-	CodeMethod      Code = "method"      // 405: the route has another method
+	CodeMethod      Code = "method"      // 405: the route requires a different HTTP method
 	CodeRefused     Code = "refused"     // 409: the cluster refuses the call
 	CodeDiverged    Code = "diverged"    // 409: verify has found different states, or snapshots
-	CodeUnavailable Code = "unavailable" // 503: time is up, or the member has ended. 504 with UnknownOutcome
+	CodeUnavailable Code = "unavailable" // 503: the request timed out, or the member has stopped; 504 if UnknownOutcome is set
 )

@@ -21,7 +21,8 @@ import (
 	"github.com/raft/raft/internal/wholefile"
 )
 
-// Authority signs certificates. Its key is a file without a passphrase: keep it off the members' machines.
+// Authority is a certificate authority (CA) that signs certificates. Its key file has no passphrase, so do not
+// store it on the servers that run the members.
 type Authority struct {
 	files Files
 	// trusted are all certificates in files.Cert. There are several while the authority is being replaced.
@@ -36,8 +37,8 @@ const (
 	clockSlack = 5 * time.Minute
 )
 
-// OpenAuthority opens the authority in two files. If neither exists, it creates one with this name,
-// which lasts ten years.
+// OpenAuthority loads a CA from its certificate file and key file. If neither file exists, it creates a CA with the
+// given name, valid for ten years.
 func OpenAuthority(certFile, keyFile, name string) (*Authority, error) {
 	a := &Authority{files: Files{Cert: certFile, Key: keyFile}}
 	c, err := a.files.read()
@@ -72,7 +73,8 @@ func OpenAuthority(certFile, keyFile, name string) (*Authority, error) {
 	return a, nil
 }
 
-// Rotate makes a new authority, which signs from now on. The former ones stay trusted until DropFormer.
+// Rotate creates a new CA certificate and key, and signs with them from now on. The previous CAs stay trusted until
+// DropFormer is called.
 func (a *Authority) Rotate(name string) error {
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
@@ -95,24 +97,25 @@ func (a *Authority) Rotate(name string) error {
 	return nil
 }
 
-// DropFormer ends the trust in all authorities but the one that signs.
+// DropFormer completes a CA rotation: it removes all previous CAs from the certificate file, so that only the
+// current signing CA is trusted.
 func (a *Authority) DropFormer() error {
 	a.trusted = []*x509.Certificate{a.cert}
 	return a.WriteTrusted(a.files.Cert)
 }
 
-// Trusted returns the certificates of the trusted authorities. The first one signs.
+// Trusted returns the certificates of all trusted CAs. The first is the current signing CA.
 func (a *Authority) Trusted() []*x509.Certificate {
 	return append([]*x509.Certificate{a.cert}, slices.DeleteFunc(slices.Clone(a.trusted), a.cert.Equal)...)
 }
 
-// WriteTrusted replaces a file by the certificates of the trusted authorities.
+// WriteTrusted writes the certificates of all trusted CAs to path, replacing any existing file.
 func (a *Authority) WriteTrusted(path string) error {
 	return write(path, encode(a.Trusted()...), 0o644)
 }
 
-// ForHosts returns the template of a certificate for a server and a client with these host names and IP
-// addresses. It is valid for localhost, too.
+// ForHosts returns a certificate template for the given host names and IP addresses, plus localhost. It allows both
+// server and client authentication.
 func ForHosts(name string, hosts []string) *x509.Certificate {
 	template := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: name},
@@ -132,8 +135,8 @@ func ForHosts(name string, hosts []string) *x509.Certificate {
 	return template
 }
 
-// Issue creates a key, signs a certificate for it, and replaces both files. The certificate ends after
-// life, or with the authority if that is earlier. An authority that has expired signs nothing.
+// Issue generates a key, signs a certificate for it, and overwrites certFile and keyFile. The certificate is valid
+// for the duration life, or until the CA expires if that is earlier. Issue fails if the CA has already expired.
 func (a *Authority) Issue(certFile, keyFile string, template *x509.Certificate, life time.Duration) error {
 	if time.Now().After(a.cert.NotAfter) {
 		return fmt.Errorf("the authority has expired on %s: first replace it, as with \"raftctl certs rotate\"", a.cert.NotAfter.Format(time.DateOnly))

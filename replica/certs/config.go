@@ -15,13 +15,13 @@ import (
 	"time"
 )
 
-// In names the files tls.crt, tls.key and ca.crt in a directory. "raftctl certs" writes them, and
-// secrets of Kubernetes have the same names.
+// In returns the paths of tls.crt, tls.key and ca.crt in dir. Both "raftctl certs" and Kubernetes secrets use these
+// file names.
 func In(dir string) Files {
 	return Files{Cert: filepath.Join(dir, "tls.crt"), Key: filepath.Join(dir, "tls.key"), CA: filepath.Join(dir, "ca.crt")}
 }
 
-// Load returns a value for replica.Config.TLS, from the files that [In] names. It is [Files.Load] with
+// Load returns a value for replica.Config.TLS, from tls.crt, tls.key and ca.crt in dir. It calls [Files.Load] with
 // the default logger.
 func Load(dir string) (*tls.Config, error) {
 	config, err := In(dir).Load(slog.Default())
@@ -31,15 +31,16 @@ func Load(dir string) (*tls.Config, error) {
 	return config, err
 }
 
-// Load returns a configuration for mutual TLS, for both ends of a connection. The other end needs a
-// certificate of an authority in CA. A server that is dialed by name must have that name in its
-// certificate; an IP address is not compared, because crypto/tls does not pass it on.
+// Load returns a configuration for mutual TLS, for both ends of a connection. The peer needs a certificate signed
+// by a CA in the file f.CA. A server that is dialed by name must have that name in its certificate; an IP address
+// is not compared, because crypto/tls does not pass it on.
 //
-// Each new connection uses the current files, so certificate and authorities can be replaced without a
-// restart. While the files are damaged or do not belong together, the last good ones stay in use, and
-// log gets an error; nil means slog.Default(). An expired certificate is no error of Load: the member reports it.
+// Each new connection rereads the files, so the certificate and CAs can be replaced without a restart. While the
+// files are corrupt or do not match, the last valid ones stay in use, and an error is logged to log (slog.Default()
+// if nil). Load does not fail for an expired certificate; the member reports that instead.
 //
-// A server offers the NextProtos of the result, such as "h2". Set them there: it cannot see those of a clone.
+// To offer ALPN protocols such as "h2", set NextProtos on the returned configuration itself. Setting it on a clone
+// has no effect on a server.
 //
 // For a server whose clients have no certificates, use &tls.Config{GetCertificate: config.GetCertificate}.
 func (f Files) Load(log *slog.Logger) (*tls.Config, error) {
@@ -86,8 +87,8 @@ func verify(chain []*x509.Certificate, o x509.VerifyOptions) error {
 	return err
 }
 
-// Server returns the configuration of a server. If the files name a CA, each client needs a
-// certificate signed by it. check may be nil; otherwise it must accept the connection, too.
+// Server returns a TLS configuration for a server. If Files.CA is set, each client needs a certificate signed by
+// one of its CAs. If check is not nil, it is called for each connection, and an error rejects the connection.
 func (s *Source) Server(minVersion uint16, check func(tls.ConnectionState) error) *tls.Config {
 	config := &tls.Config{MinVersion: minVersion}
 	config.GetConfigForClient = s.forClient(config, minVersion, check)
@@ -131,8 +132,8 @@ func protocolsOf(handshake context.Context, config *tls.Config) []string {
 	return append(protocols, "http/1.1")
 }
 
-// Client returns the configuration of a client. The server needs a certificate of a current
-// authority. No host name is compared: check must decide whether it is the right server.
+// Client returns a TLS configuration for a client. The server needs a certificate signed by a CA that is currently
+// in Files.CA. The host name is not verified, so check must verify the server's identity.
 func (s *Source) Client(check func(tls.ConnectionState) error) *tls.Config {
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,

@@ -32,7 +32,7 @@ func LoadCertificates(file string) ([]*x509.Certificate, error) {
 	return authorities(file, data)
 }
 
-// LoadAuthorities reads the certificates of authorities from a file.
+// LoadAuthorities reads CA certificates from a PEM file.
 func LoadAuthorities(file string) (*x509.CertPool, error) {
 	all, err := LoadCertificates(file)
 	if err != nil {
@@ -41,8 +41,9 @@ func LoadAuthorities(file string) (*x509.CertPool, error) {
 	return poolOf(all), nil
 }
 
-// ClientConfig reads the files once, for an ordinary client such as one of HTTPS. Without CA, the
-// authorities of the system apply. Cert and Key may be empty. If all three are, the result is nil.
+// ClientConfig returns a TLS configuration for an ordinary client, such as an HTTPS client. It reads the files only
+// once. If CA is empty, the system's root CAs are used. Cert and Key are optional. If all three fields are empty,
+// the result is nil.
 func (f Files) ClientConfig() (config *tls.Config, err error) {
 	if f == (Files{}) {
 		return nil, nil

@@ -16,11 +16,11 @@ import (
 	"github.com/raft/raft/internal/logqueue"
 )
 
-// Files names PEM files.
+// Files holds the paths of the PEM files for a TLS configuration.
 type Files struct {
-	// Cert and Key are the certificate and the private key of this side.
+	// Cert and Key are the paths of the local certificate and its private key.
 	Cert, Key string
-	// CA has the authorities that sign the certificates of the other side.
+	// CA is the path of the CA certificates that are used to verify peers.
 	CA string
 }
 
@@ -103,9 +103,9 @@ type Source struct {
 	pending *credentials // parsed from changed files, but expired or not valid yet
 }
 
-// Open reads the files, which must include a certificate and a key. Open refuses damaged files, but
-// accepts a certificate that has expired. The Source never uses a certificate for which check returns
-// an error, even if the files change. check may be nil.
+// Open reads the files, which must include a certificate and a key. Open refuses corrupt files, but accepts a
+// certificate that has expired. The Source never uses a certificate for which check returns an error, even if the
+// files change. check may be nil.
 func Open(files Files, log *slog.Logger, check func(*x509.Certificate) error) (*Source, error) {
 	return open(files, log, func(p *credentials) error {
 		if check == nil {
@@ -195,7 +195,8 @@ func whyInvalid(p *credentials, now time.Time) string {
 // Leaf returns the current certificate.
 func (s *Source) Leaf() *x509.Certificate { return s.current().cert.Leaf }
 
-// Ends returns when the current certificate expires, or its authority, or the last of all authorities, whichever is first.
+// Ends returns when the current certificate stops being usable. That is when it expires, when its CA expires, or
+// when all trusted CAs have expired, whichever comes first.
 func (s *Source) Ends() time.Time { return s.current().ends }
 
 const (

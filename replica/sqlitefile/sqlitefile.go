@@ -1,8 +1,9 @@
-// Package sqlitefile checks the backups of package raftsql, and other database files of SQLite, without SQLite.
+// Package sqlitefile validates raftsql backups and other SQLite database files, without depending on SQLite.
 //
-// Such a backup is a database file with a seal behind its last page, where SQLite does not look. The seal consists of
-// "raftsql1", the change counter from the header of the database, and the CRC-32C of all pages, big-endian. SQLite
-// raises that counter when it changes the file. The file then counts as an ordinary database, without a seal.
+// A raftsql backup is a database file with a checksum trailer, called the seal, after its last page. SQLite ignores
+// the trailer. It consists of "raftsql1", the change counter from the database header, and the big-endian CRC-32C
+// of all pages. If SQLite modifies the file, it increments the counter in the header. The trailer then no longer
+// applies, and the file is treated as an ordinary database.
 package sqlitefile
 
 import (
@@ -17,7 +18,7 @@ import (
 	"path/filepath"
 )
 
-// Magic is the beginning of each database file.
+// Magic is the string that every SQLite database file starts with.
 const Magic = "SQLite format 3\x00"
 
 const sealMagic = "raftsql1"
@@ -51,7 +52,8 @@ func (s *sealer) seal() []byte {
 
 var errNoDatabase = errors.New("this is not a database of SQLite. If it is compressed or encrypted, unpack it; if it is SQL, let sqlite3 read it into a file")
 
-// Seal writes a backup of the database file that `write` writes.
+// Seal writes a raftsql backup to w. It calls write to produce the SQLite database file, and appends a checksum
+// trailer.
 func Seal(w io.Writer, write func(io.Writer) error) error {
 	s := newSealer()
 	if err := write(io.MultiWriter(w, s)); err != nil {
@@ -64,9 +66,10 @@ func Seal(w io.Writer, write func(io.Writer) error) error {
 	return err
 }
 
-// Copy copies the pages of a database or backup to w, and reads r to its end. It fails if pages are missing, or do not
-// fit their seal. If r is a file, it also fails if a write-ahead log or a journal lies beside that. After an error,
-// discard what was written.
+// Copy copies the pages of a SQLite database or raftsql backup from r to w, and reads r to EOF. sealed reports
+// whether the input had a backup's checksum trailer. Copy fails if pages are missing or do not match that checksum.
+// If r is a file, Copy also fails if a write-ahead log or journal next to it may hold changes. After an error,
+// discard the output.
 func Copy(w io.Writer, r io.Reader) (sealed bool, _ error) {
 	if f, is := r.(interface{ Name() string }); is {
 		if err := requireAlone(f.Name()); err != nil {
