@@ -22,14 +22,17 @@ func (m *Machine) wrapper() *Machine { return m }
 
 // ErrUsed is returned by [Move] if the target cluster is not empty: it has already applied a command, or received
 // an earlier Move.
-var ErrUsed = errors.New("the new cluster has a state, which a move would erase")
+var ErrUsed = errors.New("the new cluster already contains data, which the migration would erase")
 
 var (
-	errNotNew   = errors.New("the new cluster may have a state, because its snapshot or digest differs from that of a new FSM: start it with empty directories")
-	errNoFiles  = errors.New("the store has no snapshots: open the parent of the directory snapshots")
-	errStale    = errors.New("no snapshot has the last writes: call Barrier and Snapshot on the old leader, and copy its snapshots again")
-	errWrongEnd = errors.New("the snapshot is past the given end: stop the writes, and note LastIndex and CurrentTerm again")
-	errNotEmpty = errors.New("the store has snapshots, which a new one would displace")
+	errNotNew = errors.New("the new cluster may already contain data, because its snapshot or digest differs from that of a new FSM: " +
+		"start the cluster with empty data directories")
+	errNoFiles = errors.New("the snapshot store has no snapshots: open the store on the parent of the \"snapshots\" directory")
+	errStale   = errors.New("the newest snapshot is missing the last writes: " +
+		"call Barrier and Snapshot on the old leader, and copy its snapshots again")
+	errWrongEnd = errors.New("the snapshot is newer than the end position passed to Move: " +
+		"stop writes to the old cluster, and read its leader's LastIndex and CurrentTerm again")
+	errNotEmpty = errors.New("the target snapshot store is not empty, and a new snapshot could evict existing ones: use an empty store")
 )
 
 // Move migrates the state of a hashicorp/raft cluster to the new, unused cluster that m belongs to. It restores the
@@ -53,10 +56,10 @@ func Move[M wrapping](ctx context.Context, m *replica.Member[M, Command, any], f
 		return errNoFiles
 	}
 	if newestFirst[0].Index < end.Index {
-		return fmt.Errorf("moving up to index %d: %w", end.Index, errStale)
+		return fmt.Errorf("migrating the state up to index %d: %w", end.Index, errStale)
 	}
 	if newestFirst[0].Index > end.Index {
-		return fmt.Errorf("moving up to index %d, with a snapshot at %d: %w", end.Index, newestFirst[0].Index, errWrongEnd)
+		return fmt.Errorf("migrating the state up to index %d, from a snapshot at index %d: %w", end.Index, newestFirst[0].Index, errWrongEnd)
 	}
 	meta, state, err := from.Open(newestFirst[0].ID)
 	if err != nil {

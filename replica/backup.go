@@ -39,9 +39,9 @@ func (m *Member[M, C, R]) Backup(ctx context.Context, w io.Writer) error {
 func (m *Member[M, C, R]) Restore(ctx context.Context, r io.Reader, scratch M) error {
 	switch own, other := reflect.ValueOf(m.typed.Machine), reflect.ValueOf(scratch); {
 	case !other.IsValid() || isReference(other) && other.IsNil():
-		return engine.NoEffect(errors.New("scratch is nil: give Restore a new machine"))
+		return engine.NoEffect(errors.New("scratch is nil: pass a new state machine as Restore's scratch argument"))
 	case own.Type() == other.Type() && sharesState(own, other):
-		return engine.NoEffect(errors.New("scratch is the machine of this member: give Restore a new one"))
+		return engine.NoEffect(errors.New("the scratch argument is this member's live state machine: give Restore a new one"))
 	}
 	typed := m.typed.With(scratch)
 	return m.member.Restore(ctx, r, &typed)

@@ -69,8 +69,9 @@ func (e *ApplyError) Error() string {
 	}
 	text := fmt.Sprintf("replica: applying command %q%s at index %d: %v", shown, more, e.Index, e.Reason)
 	if len(e.Stack) > 0 {
-		text += fmt.Sprintf(" (start a corrected program; or, if all members fail here, drop the command on one of them only: "+
-			"RecoverBefore or raftctl recover --before %d; on a Host, RecoverGroupBefore or --group)", e.Index)
+		text += fmt.Sprintf(" (fix the state machine's code and restart; or, if all members fail at this index, "+
+			"drop the command on one of them only: "+
+			"RecoverBefore or raftctl recover --before %d; on a Host, use RecoverGroupBefore or add --group)", e.Index)
 	}
 	return text
 }

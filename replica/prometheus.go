@@ -57,8 +57,8 @@ func (m HostMetrics) WritePrometheus(w io.Writer) error {
 	p.gauge("groups_stopped", "Groups that have data on this host, but do not run.", m.Stopped)
 	p.gauge("groups_leading", "Groups that this host leads.", m.Leading)
 	p.gauge("groups_leaderless", "Groups on this host without a known leader.", m.Leaderless)
-	p.gauge("groups_degraded", "Groups on this host that have a member on a silent host.", m.Degraded)
-	p.gauge("groups_resting", "Groups on this host that rest.", m.Resting)
+	p.gauge("groups_degraded", "Groups on this host that have a member on an unresponsive host.", m.Degraded)
+	p.gauge("groups_resting", "Idle groups on this host that have paused their heartbeats (Config.Quiesce).", m.Resting)
 	p.gauge("groups_diverged", "Groups on this host whose members have different states.", m.Diverged)
 	p.gauge("groups_differing", "Groups on this host whose members have snapshots with different bytes. Their states may be equal.", m.Differing)
 	p.gauge("groups_unready", "Groups whose member on this host is not ready.", m.Unready)
@@ -72,51 +72,55 @@ func (m HostMetrics) WritePrometheus(w io.Writer) error {
 }
 
 const (
-	splitHelp    = "1 if a recovered member and its former cluster both run."
-	troubledHelp = "1 if this member does not count in majorities, or should not lead. For a host, in any group."
-	spareHelp    = "How many more voters may fail; negative without a working majority. For a host, in its worst group."
+	splitHelp    = "1 on split brain: a member was recovered into a new cluster, but its old cluster is still running."
+	troubledHelp = "1 if this member is too unhealthy to count towards a majority or to be the leader. " +
+		"On a multi-group host, 1 if that is true in any group."
+	spareHelp = "How many more voter failures the cluster can tolerate; negative without a working majority. " +
+		"On a multi-group host, the minimum over all groups."
 )
 
 // addCommon adds the metrics that a member and a host have in common.
 func (p *page) addCommon(m *Metrics, backlog uint64) {
-	p.counter("commands_total", "Commands answered on this member.", m.Commands)
-	p.counter("reads_total", "Reads answered on this member.", m.Reads)
+	p.counter("commands_total", "Commands completed successfully on this member.", m.Commands)
+	p.counter("reads_total", "Reads completed successfully on this member.", m.Reads)
 	p.counter("failed_calls_total", "Commands and reads that ended with an error.", m.Failed)
-	p.counter("shed_commands_total", "Commands that were refused, because the state machine had too much work.", m.Shed)
-	p.counter("abandoned_commands_total", "Commands that were already proposed when their callers left.", m.Abandoned)
+	p.counter("shed_commands_total", "Commands rejected because the state machine was overloaded.", m.Shed)
+	p.counter("abandoned_commands_total", "Proposed commands whose callers cancelled or timed out before the result.", m.Abandoned)
 	p.counter("elections_won_total", "How often this member became the leader.", m.Elections)
 	p.counter("snapshots_saved_total", "Snapshots written by this member.", m.SnapshotsSaved)
 	p.counter("snapshots_sent_total", "Snapshots offered to members that lag.", m.SnapshotsSent)
 	p.counter("snapshots_received_total", "Snapshots received and installed.", m.SnapshotsReceived)
-	p.counter("log_writes_total", "Writes and syncs of the log.", m.LogWrites)
-	p.counter("log_written_bytes_total", "Bytes written to the log.", m.LogBytes)
-	p.counter("log_write_seconds_total", "Time spent in writes and syncs of the log.", m.LogTime.Seconds())
-	p.counter("checksum_errors_total", "Connections that were closed, because bytes were changed on their way.", m.ChecksumErrors)
-	p.gauge("log_full", "1 if the disk has no room for the log.", oneIf(m.LogFull))
-	p.gauge("log_size_bytes", "The size of the files of the log.", m.LogSize)
-	p.gauge("log_spare_size_bytes", "The size of the further files that the log keeps for reuse.", m.LogSpareSize)
-	p.gauge("snapshot_size_bytes", "The size of the newest snapshot of each group.", m.SnapshotSize)
-	p.gauge("apply_backlog_entries", "Committed entries that the machine has not applied yet.", backlog)
-	p.histogram("command_duration_seconds", "How long answered commands took on this host.", m.CommandTime)
-	p.histogram("read_duration_seconds", "How long answered reads took on this host.", m.ReadTime)
-	p.histogram("log_sync_duration_seconds", "How long writes of the log took, with their syncs.", m.SyncTime)
+	p.counter("log_writes_total", "Synced writes to the Raft log.", m.LogWrites)
+	p.counter("log_written_bytes_total", "Bytes written to the Raft log.", m.LogBytes)
+	p.counter("log_write_seconds_total", "Time spent writing and syncing the Raft log.", m.LogTime.Seconds())
+	p.counter("checksum_errors_total", "Peer connections closed because data was corrupted in transit.", m.ChecksumErrors)
+	p.gauge("log_full", "1 if there is no disk space left for the Raft log.", oneIf(m.LogFull))
+	p.gauge("log_size_bytes", "Total size of the Raft log files.", m.LogSize)
+	p.gauge("log_spare_size_bytes", "Total size of the unused Raft log files that are kept for reuse.", m.LogSpareSize)
+	p.gauge("snapshot_size_bytes", "Size of the newest snapshot, summed over all groups.", m.SnapshotSize)
+	p.gauge("apply_backlog_entries", "Committed entries that the state machine has not applied yet.", backlog)
+	p.histogram("command_duration_seconds", "Latency of successful commands on this host.", m.CommandTime)
+	p.histogram("read_duration_seconds", "Latency of successful reads on this host.", m.ReadTime)
+	p.histogram("log_sync_duration_seconds", "Latency of Raft log writes, including the sync to disk.", m.SyncTime)
 	if !m.UncomparedSince.IsZero() {
-		p.gauge("comparison_age_seconds", "For how long the states have not been compared. For a host, in its worst group.", max(0, time.Since(m.UncomparedSince).Seconds()))
+		p.gauge("comparison_age_seconds", "Seconds since the members' states were last checked for divergence. "+
+			"On a multi-group host, the maximum over all groups.", max(0, time.Since(m.UncomparedSince).Seconds()))
 	}
 	if !m.CertificateEnd.IsZero() {
-		p.gauge("certificate_expiry_timestamp_seconds", "When the certificate of this member expires, or its authority if that is earlier.", m.CertificateEnd.Unix())
+		p.gauge("certificate_expiry_timestamp_seconds", "Unix time at which this member's certificate or its CA expires, "+
+			"whichever is earlier.", m.CertificateEnd.Unix())
 	}
 }
 
 func (p *page) addStatus(s *Status) {
 	leads := s.Leader == s.ID
-	p.gauge("leader", "1 if this member leads.", oneIf(leads))
+	p.gauge("leader", "1 if this member is the leader.", oneIf(leads))
 	p.gauge("leader_known", "The id of the leader, 0 if none is known.", s.Leader)
 	p.gauge("term", "The current term.", s.Term)
-	p.gauge("committed_index", "The last command known to be committed.", s.Committed)
-	p.gauge("applied_index", "The last command that the machine has applied.", s.Applied)
-	p.gauge("last_index", "The end of the log.", s.LastIndex)
-	p.gauge("snapshot_index", "The last command in the newest snapshot.", s.Snapshot)
+	p.gauge("committed_index", "Index of the last log entry known to be committed.", s.Committed)
+	p.gauge("applied_index", "Index of the last log entry applied to the state machine.", s.Applied)
+	p.gauge("last_index", "Index of the last entry in the Raft log.", s.LastIndex)
+	p.gauge("snapshot_index", "Index of the last log entry included in the newest snapshot.", s.Snapshot)
 	voters := 0
 	votersUp := 0
 	diverged := false
@@ -136,8 +140,8 @@ func (p *page) addStatus(s *Status) {
 		}
 	}
 	p.gauge("split", splitHelp, oneIf(s.Split != ""))
-	p.gauge("voters", "The members that vote.", voters)
-	p.gauge("voters_up", "The voters that answer, including this member.", votersUp)
+	p.gauge("voters", "Number of voting members.", voters)
+	p.gauge("voters_up", "Number of reachable voters, including this member.", votersUp)
 	p.gauge("voters_spare", spareHelp, s.Spare)
 	p.gauge("ready", "1 if this member is ready.", oneIf(s.Unready == "" && len(s.Members) > 0))
 	p.gauge("troubled", troubledHelp, oneIf(troubled))
@@ -147,10 +151,10 @@ func (p *page) addStatus(s *Status) {
 
 func (p *page) addPeer(peer PeerMetrics, knowsLag bool) {
 	label := fmt.Sprintf(`,peer="%d"`, peer.ID)
-	p.sample(p.family("peer_up", "gauge", "1 if the peer answers."), "", label, oneIf(peer.Up))
-	p.sample(p.family("peer_unfit", "gauge", "1 if the peer cannot help a majority, whether or not it answers."), "", label, oneIf(peer.Unfit))
+	p.sample(p.family("peer_up", "gauge", "1 if the peer is reachable."), "", label, oneIf(peer.Up))
+	p.sample(p.family("peer_unfit", "gauge", "1 if the peer is down or too unhealthy to count towards a majority."), "", label, oneIf(peer.Unfit))
 	if knowsLag {
-		p.sample(p.family("peer_lag_entries", "gauge", "Committed entries that the peer lacks. Only a leader knows them."), "", label, peer.Lag)
+		p.sample(p.family("peer_lag_entries", "gauge", "Committed entries that the peer has not stored yet. Only the leader reports this."), "", label, peer.Lag)
 	}
 }
 

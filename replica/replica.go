@@ -106,7 +106,7 @@ func (m *Member[M, C, R]) encode(command C) ([]byte, error) {
 		return nil, engine.NoEffect(fmt.Errorf("encoding the command: %w", err))
 	}
 	if size := len(data) - wire.TagSize; size > wire.MaxCommand {
-		return nil, engine.NoEffect(fmt.Errorf("the command has %d bytes, more than %d", size, wire.MaxCommand))
+		return nil, engine.NoEffect(fmt.Errorf("the command has %d bytes, more than the limit of %d", size, wire.MaxCommand))
 	}
 	return data, nil
 }

@@ -47,7 +47,7 @@ func (t *Token) UnmarshalText(text []byte) error {
 		read.at = host.Token{Cluster: wire.ClusterID(binary.BigEndian.Uint64(b)), Index: binary.BigEndian.Uint64(b[8:])}
 	}
 	if read.String() != string(text) {
-		return fmt.Errorf("replica: the token %.40q is damaged: use Read instead, and take a new token from Seen", text)
+		return fmt.Errorf("replica: the read token %.40q is corrupt: use Read instead of ReadAfter, and get a new token from Member.Seen", text)
 	}
 	*t = read
 	return nil

@@ -53,7 +53,8 @@ func (h *handler) sendBackup(w http.ResponseWriter, r *http.Request, d *download
 
 func (d *download) stream(w http.ResponseWriter, r *http.Request) error {
 	if !r.ProtoAtLeast(1, 1) {
-		return errorf(CodeInvalid, "with HTTP/1.0, a backup that fails would look complete: use HTTP/1.1, also in a proxy (nginx: proxy_http_version 1.1)")
+		return errorf(CodeInvalid, "cannot send a backup over HTTP/1.0, because a truncated download would look complete: "+
+			"use HTTP/1.1, including in any proxy (nginx: proxy_http_version 1.1)")
 	}
 	p, err := newPatience(w, r, d.member, 0)
 	if err != nil {
@@ -95,7 +96,8 @@ func (b *backupWriter) setHeader() {
 
 func (h *handler) postRestore(w http.ResponseWriter, r *http.Request) error {
 	if h.restore == nil {
-		return errorf(CodeForbidden, "this program does not allow a restore: set admin.Options.Restore to a function that calls Member.Restore with a new machine")
+		return errorf(CodeForbidden, "restore is not enabled in this application: "+
+			"set admin.Options.Restore to a function that calls Member.Restore with a new state machine")
 	}
 	m, group, err := h.memberOf(r)
 	if err != nil {
@@ -104,7 +106,7 @@ func (h *handler) postRestore(w http.ResponseWriter, r *http.Request) error {
 	r = r.Clone(r.Context())
 	r.Body = &upload{ReadCloser: r.Body}
 	return h.call(w, r, m, 0, func(ctx context.Context) (string, error) {
-		return "The state of the cluster is that of the backup now.", h.restore(ctx, group, steadyReader{r.Body, http.NewResponseController(w)})
+		return "The cluster's state was restored from the backup.", h.restore(ctx, group, steadyReader{r.Body, http.NewResponseController(w)})
 	})
 }
 
@@ -143,7 +145,8 @@ func (t *tickets) find(r *http.Request) (*download, error) {
 	if d := t.all[r.URL.Query().Get("ticket")]; d != nil && !d.expired() {
 		return d, nil
 	}
-	return nil, errorf(CodeForbidden, "this download has expired, or another member has offered it: open the page on one member, not through a load balancer, and try again")
+	return nil, errorf(CodeForbidden, "this backup download has expired, or its link was issued by another member: "+
+		"open the status page directly on one member, not through a load balancer, and try again")
 }
 
 func (h *handler) postTicket(w http.ResponseWriter, r *http.Request) error {
@@ -161,7 +164,7 @@ func (h *handler) getDownload(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if d.begun.Swap(true) {
-		return errorf(CodeForbidden, "this download has been used, and cannot be resumed: ask for a new backup")
+		return errorf(CodeForbidden, "this download link has been used already, and the download cannot be resumed: request a new backup")
 	}
 	return h.sendBackup(w, r, d)
 }
@@ -173,7 +176,7 @@ func (h *handler) getProgress(w http.ResponseWriter, r *http.Request) error {
 	}
 	o := d.outcome.Load()
 	if o != nil && o.err != nil {
-		return errors.New("the backup has failed, so discard what was saved of it: " + o.err.Error())
+		return errors.New("the backup has failed, so discard the partial download: " + o.err.Error())
 	}
 	writeJSON(w, http.StatusOK, map[string]any{"bytes": d.bytes.Load(), "done": o != nil})
 	return nil

@@ -67,9 +67,9 @@ func (h *handler) record(r *http.Request, done string, err error) {
 		log = log.With("group", group)
 	}
 	if err != nil {
-		log.Warn("an operator's call has failed", "err", err)
+		log.Warn("admin request failed", "err", err)
 	} else {
-		log.Info("an operator's call has succeeded", "result", done)
+		log.Info("admin request succeeded", "result", done)
 	}
 }
 
@@ -77,19 +77,19 @@ func (h *handler) record(r *http.Request, done string, err error) {
 func readChange(body io.Reader) (c Change, _ error) {
 	data, err := io.ReadAll(io.LimitReader(body, maxChangeBytes+1))
 	if err != nil {
-		return c, errorf(CodeInvalid, "reading the body: %v", err)
+		return c, errorf(CodeInvalid, "reading the request body: %v", err)
 	} else if len(data) > maxChangeBytes {
-		return c, errorf(CodeInvalid, "the body has more than %d bytes", maxChangeBytes)
+		return c, errorf(CodeInvalid, "the request body has more than %d bytes", maxChangeBytes)
 	}
 	in := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(data, []byte("\ufeff"))))
 	in.DisallowUnknownFields()
 	if err = in.Decode(&c); err == nil {
 		if _, err = in.Token(); err == nil {
-			err = errors.New("something follows the object")
+			err = errors.New("unexpected data after the JSON object")
 		}
 	}
 	if err != io.EOF {
-		return Change{}, errorf(CodeInvalid, `the body must be JSON such as {"member": "host-3:7000", "id": "4", "address": "host-4:7000"}: %v`, err)
+		return Change{}, errorf(CodeInvalid, `the request body must be JSON such as {"member": "host-3:7000", "id": "4", "address": "host-4:7000"}: %v`, err)
 	}
 	c.Member = strings.TrimSpace(c.Member)
 	c.Address = strings.TrimSpace(c.Address)
@@ -154,7 +154,8 @@ func (r roster) find(member string) (uint64, error) {
 	case isNumber && id != 0:
 		return id, nil
 	case len(r) == 0:
-		return 0, errorf(CodeUnavailable, "this member knows no members, because it has ended or has not joined yet: ask another one")
+		return 0, errorf(CodeUnavailable, "this member does not know the cluster's membership, because it has stopped or has not joined yet: "+
+			"send the request to another member")
 	}
 	return 0, errorf(CodeNotFound, "no member has the address %q; the members are %s", member, strings.Join(names, ", "))
 }
@@ -176,14 +177,14 @@ const arrivalTime = time.Minute
 // present member at its address, which may be down. If there is none, the call asks the host there.
 func admit(ctx context.Context, members func() roster, c Change, former uint64, call func(ctx context.Context, id uint64) error) error {
 	if c.Address == "" {
-		return errorf(CodeInvalid, `the field "address" is missing: say where the others reach the new member`)
+		return errorf(CodeInvalid, `the field "address" is missing: give the address at which the other members can reach the new member`)
 	}
 	if id := cmp.Or(uint64(c.ID), members().at(c.Address, former)); id != 0 {
 		return call(ctx, id)
 	}
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
-	absent := errors.New("no new member has arrived")
+	absent := errors.New("timed out waiting for the new member to start")
 	defer time.AfterFunc(arrivalTime, func() {
 		if members().at(c.Address, former) == 0 { // otherwise it catches up, which may take long
 			giveUp(absent)
@@ -191,7 +192,7 @@ func admit(ctx context.Context, members func() roster, c Change, former uint64, 
 	}).Stop()
 	err := call(ctx, 0)
 	if context.Cause(ctx) == absent && errors.Is(err, replica.ErrNoEffect) {
-		return errorf(CodeInvalid, "gave up after %v without a new member at %s: %v", arrivalTime, c.Address, err)
+		return errorf(CodeInvalid, "gave up after %v waiting for a new member at %s: %v", arrivalTime, c.Address, err)
 	}
 	return err
 }
@@ -202,7 +203,8 @@ func add(ctx context.Context, m replica.AnyMember, c Change) (string, error) {
 	there, _ := members.byID(members.at(c.Address, 0))
 	successorWaits := phrase.Successor.In(there.LastError)
 	if c.ID == 0 && !s.HasPeers && successorWaits {
-		return "", errorf(CodeInvalid, "member %d has the address %s, but a new member waits there: replace the one by the other", there.ID, c.Address)
+		return "", errorf(CodeInvalid, "member %d is registered at %s, but a new member is waiting to join at that address: "+
+			"use replace instead of add", there.ID, c.Address)
 	}
 	if c.Member != "" {
 		id, err := members.find(c.Member)
@@ -211,7 +213,8 @@ func add(ctx context.Context, m replica.AnyMember, c Change) (string, error) {
 		}
 		present, known := members.byID(id)
 		if !known || c.ID != 0 || c.Address != "" {
-			return "", errorf(CodeInvalid, `give "id" and "address" of a new member, or only a present "member" whose role is to change`)
+			return "", errorf(CodeInvalid, `invalid add request: give "id" and "address" to add a new member, `+
+				`or only "member" to change the role of an existing member`)
 		}
 		c.ID = ID(id)
 		c.Address = present.Address
@@ -299,7 +302,7 @@ func move(ctx context.Context, m replica.AnyMember, c Change) (string, error) {
 	}
 	for _, other := range members {
 		if other.ID != id && other.Address == strings.TrimSpace(c.Address) && reachable(other) {
-			return "", errorf(CodeInvalid, "member %d runs at %s: choose another address, or stop that member first", other.ID, other.Address)
+			return "", errorf(CodeInvalid, "member %d runs at %s already: choose another address, or stop that member first", other.ID, other.Address)
 		}
 	}
 	return fmt.Sprintf("Member %s has the address %s now: restart it with that address.", members.name(id), c.Address), m.Move(ctx, id, c.Address)
@@ -336,7 +339,7 @@ func successor(s Status) (uint64, error) {
 		}
 	}
 	if best == nil {
-		return 0, errorf(CodeRefused, "no other voter is up and has caught up. %s", s.Summary)
+		return 0, errorf(CodeRefused, "cannot transfer leadership: no other voter is up and has caught up. %s", s.Summary)
 	}
 	return uint64(best.ID), nil
 }
@@ -365,7 +368,7 @@ func verify(ctx context.Context, m replica.AnyMember, _ Change) (string, error) 
 		case err != nil && (member.State == StateDiverged || member.Differs):
 			err = fmt.Errorf("%w; member %d is at %s", err, member.ID, member.Address)
 		case member.State != StateUp:
-			done += fmt.Sprintf(" Member %s is %s, and may have been left out.", member.Address, member.State)
+			done += fmt.Sprintf(" Member %s is %s, and may have been left out of the comparison.", member.Address, member.State)
 		}
 	}
 	return done, err

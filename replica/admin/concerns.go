@@ -71,7 +71,7 @@ func (cs concerns) sentences(voters []string) []string {
 			return "Member " + names[0]
 		}
 		return "Each of the " + advice.Named("member", names)
-	}, "The whole cluster has this trouble. ", ". ")
+	}, "This problem affects the whole cluster. ", ". ")
 	for i := range all {
 		all[i] = strings.TrimSuffix(all[i], ".") + "."
 	}

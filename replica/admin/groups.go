@@ -19,7 +19,7 @@ const defaultLimit = 100
 
 func (h *handler) getGroups(w http.ResponseWriter, r *http.Request) error {
 	if h.host == nil {
-		return errorf(CodeNotFound, "this is a single member, not a Host, so it has no groups: ask for status")
+		return errorf(CodeNotFound, "this is a single member, not a multi-group Host, so it has no groups to list: request its status instead")
 	}
 	offset, _, err := number(r, "offset")
 	limit, given, limitErr := number(r, "limit")
@@ -44,8 +44,8 @@ func (h *handler) hostStatus(statuses []replica.GroupStatus) Groups {
 	if notify.IsClosed(h.host.Done()) {
 		return Groups{Groups: []Group{}, Status: Status{
 			Level:   Critical,
-			Summary: "This host has ended",
-			Advice:  []string{"This host has ended. Ask another host about the groups."},
+			Summary: "This host has stopped",
+			Advice:  []string{"This host has stopped. Ask another host about the groups."},
 			Members: []Member{},
 			Totals:  &Totals{},
 		}}
@@ -135,15 +135,15 @@ func findingsOf(s *replica.Status) (f findings) {
 
 // causes names the silent and the troubled members.
 func (f findings) causes() string {
-	all := f.troubled.lines(f.voters, func(addresses []string) string { return strings.Join(addresses, ", ") }, "the whole group has this trouble: ", "; ")
+	all := f.troubled.lines(f.voters, func(addresses []string) string { return strings.Join(addresses, ", ") }, "this problem affects the whole group: ", "; ")
 	if len(f.silent) > 0 {
-		all = append([]string{"no answer from " + strings.Join(f.silent, ", ")}, all...)
+		all = append([]string{"no response from " + strings.Join(f.silent, ", ")}, all...)
 	}
 	return strings.Join(all, "; ")
 }
 
 // problemPrefixes begin a Group.Problem. The advice says the same in its own words.
-var problemPrefixes = [none + 1]string{stopped: "does not run on this host: ", waiting: "this host waits: "}
+var problemPrefixes = [none + 1]string{stopped: "does not run on this host: ", waiting: "this host is waiting to join: "}
 
 // assess describes a group from the status of its member on this host. The Problem lacks its prefix.
 func assess(s replica.GroupStatus) (Group, trouble) {
@@ -175,7 +175,7 @@ func assess(s replica.GroupStatus) (Group, trouble) {
 		g.Problem = "no majority: " + f.causes()
 	case len(f.different) > 0:
 		t = diverged
-		g.Problem = "another state on " + strings.Join(f.different, ", ")
+		g.Problem = "the state has diverged on " + strings.Join(f.different, ", ")
 	case s.Leader == 0 && s.Unready != "": // a member stays ready during a handover
 		t, g.Problem = noLeader, "no leader"
 	case len(f.silent) > 0 && len(f.troubled) == 0:
@@ -188,7 +188,7 @@ func assess(s replica.GroupStatus) (Group, trouble) {
 		t, g.Problem = lagging, s.Unready
 	case len(f.otherBytes) > 0:
 		t = differing
-		g.Problem = "other bytes on " + strings.Join(f.otherBytes, ", ")
+		g.Problem = "the snapshot bytes differ on " + strings.Join(f.otherBytes, ", ")
 	}
 	g.Level = t.level()
 	return g, t
@@ -267,7 +267,7 @@ func warningsOfHost(statuses []replica.GroupStatus) map[string]bool {
 func (all *Groups) addNotices(healthy []Group, statuses []replica.GroupStatus) {
 	// A program may choose the size of each group, so this leaves the level as it is.
 	if pairs := slices.DeleteFunc(slices.Clone(healthy), func(g Group) bool { return g.Voters != 2 }); len(pairs) > 0 {
-		all.Advice = append(all.Advice, fmt.Sprintf("No voter is spare in %s. %s", some(len(pairs), uint64(pairs[0].Group), "only two voters"), needsThird))
+		all.Advice = append(all.Advice, fmt.Sprintf("No voter failure can be tolerated in %s. %s", some(len(pairs), uint64(pairs[0].Group), "only two voters"), needsThird))
 	}
 	if at := slices.IndexFunc(statuses, func(s replica.GroupStatus) bool { return s.Notice != "" }); at >= 0 {
 		all.Advice = append(all.Advice, statuses[at].Notice+".")
@@ -330,21 +330,23 @@ func summarizeHost(t Totals, spare int) string {
 	if spare < 0 {
 		return summary
 	}
-	return summary + "; the weakest " + advice.Tolerates(spare, t.OK < t.Groups)
+	return summary + "; the weakest group " + advice.Tolerates(spare, t.OK < t.Groups)
 }
 
 // groupAdvice says what to do about each kind of trouble. The verb takes the groups.
 var groupAdvice = [none]string{
-	stopped: "This host does not run %s. If such a group was moved or given up, call Host.Remove. Otherwise correct the cause, and start it again.",
-	split:   "Decide at once on %s.",
-	noMajority: "Writes cannot complete in %s. Start those hosts again with the data that they have: if they keep running, nothing is lost. " +
-		"If no majority can come back, because disks are gone for good or hold older copies, see “raftctl recover”.",
-	tooFewFit: "Writes may not complete, because too many members are unfit in %s.",
-	diverged:  "The states differ in %s. Find out where Apply depends on more than the state and the command. The status of the group says whether to replace a member.",
+	stopped: "This host does not run %s. If such a group was moved to another host or deleted, call Host.Remove. " +
+		"Otherwise fix the cause, and start the group again.",
+	split: "Split brain after a recovery: decide immediately which cluster to keep for %s.",
+	noMajority: "Writes cannot complete in %s. Restart the unreachable hosts with their existing data: if they keep running, nothing is lost. " +
+		"If no majority can come back, because disks are permanently lost or hold outdated data, see “raftctl recover”.",
+	tooFewFit: "Writes may not complete, because too many members are unhealthy in %s.",
+	diverged: "The members' states differ in %s. Look for nondeterminism in the state machine's Apply. " +
+		"The status of the group says whether to replace a member.",
 	noLeader:  "Writes cannot complete in %s. An election takes a few seconds: if it takes longer, look at the network between the hosts, and at their logs.",
-	waiting:   "This host does not take part yet in %s.",
+	waiting:   "This host has not yet joined %s.",
 	degraded:  "A member is missing in %s. Make sure that its host runs, and has started the group.",
-	troubled:  "A member runs, but is in trouble in %s.",
+	troubled:  "A member is running, but has a health problem in %s.",
 	lagging:   "This host is not ready in %s. Restart no other host until it is.",
 	differing: "The snapshots differ in %s. " + bothCauses,
 }
@@ -354,7 +356,8 @@ func adviceOnGroups(by [none + 1][]Group, silent, older []string) []string {
 	for t, format := range groupAdvice {
 		switch groups := by[t]; {
 		case trouble(t) == degraded && len(silent) > 0:
-			all = append(all, advice.Restart("host", silent, older, nil)+" If a disk is gone, start a host with a new id and the same groups, and replace the silent one by it.")
+			all = append(all, advice.Restart("host", silent, older, nil)+" If a host's disk is lost, "+
+				"start a host with a new id and the same groups, and replace the unreachable host with it.")
 		case len(groups) > 0 && format != "":
 			all = append(all, fmt.Sprintf(format, some(len(groups), uint64(groups[0].Group), groups[0].Problem)))
 		}

@@ -53,7 +53,8 @@ func (g *guard) check(r *http.Request, needs right) *Error {
 	case needs == probing:
 		return nil
 	case needs == managing && g.isForeign(r):
-		return errorf(CodeForbidden, "another site has caused this request. If it came from this page, let the proxy pass on the header Host")
+		return errorf(CodeForbidden, "rejected a cross-origin request from another site. "+
+			"If it came from the status page itself, configure your proxy to forward the Host header")
 	case needs == managing || g.private:
 		return g.admit(r)
 	case len(g.hosts) > 0 && !g.hasToken(r):
@@ -92,11 +93,12 @@ func (g *guard) admit(r *http.Request) *Error {
 	case len(g.tokens) > 0:
 		return errorf(CodeToken, "%s", whyNoToken(r))
 	case g.malformed != nil:
-		return errorf(CodeForbidden, "this handler only reads, because the program's admin.Options.Token cannot be used: %v", g.malformed)
+		return errorf(CodeForbidden, "the admin API is read-only, because the application's admin.Options.Token cannot be used: %v", g.malformed)
 	case own != nil:
 		return own
 	}
-	return errorf(CodeForbidden, "this handler only reads: for changes and backups, give the program a token (admin.Options.Token), or a check of its own (Authorize)")
+	return errorf(CodeForbidden, "the admin API is read-only: to allow changes and backups, "+
+		"configure a token (admin.Options.Token) or an authorization callback (admin.Options.Authorize)")
 }
 
 // askProgram returns why the host name or Options.Authorize rules a request out, or nil.
@@ -105,7 +107,7 @@ func (g *guard) askProgram(r *http.Request) *Error {
 		return refusal
 	}
 	if err := g.authorize(r); err != nil {
-		return errorf(CodeForbidden, "the program refuses this request: %v", err)
+		return errorf(CodeForbidden, "the application's authorization check rejected this request: %v", err)
 	}
 	return nil
 }
@@ -113,18 +115,18 @@ func (g *guard) askProgram(r *http.Request) *Error {
 func whyNoToken(r *http.Request) string {
 	sent, isBearer := access.Bearer(r)
 	if !isBearer {
-		return `this needs the token, in the header "Authorization: Bearer TOKEN"`
+		return `this request needs the admin token, in the header "Authorization: Bearer TOKEN"`
 	}
 	if _, err := access.CleanToken(sent); err != nil {
 		return err.Error()
 	}
-	return "the token is not the one that this member was started with"
+	return "the admin token is not the one that this member was started with"
 }
 
 // checkHost prevents DNS rebinding. With TLS, the browser does that: the certificate lacks the foreign name.
 func (g *guard) checkHost(r *http.Request) *Error {
 	if host, known := access.KnownHost(r, g.hosts); !known && r.TLS == nil {
-		return errorf(CodeForbidden, "this server is not known as %q: use its IP address, or add that name to admin.Options.Hosts", host)
+		return errorf(CodeForbidden, "the host name %q is not allowed: use the server's IP address, or add that name to admin.Options.Hosts", host)
 	}
 	return nil
 }

@@ -161,10 +161,11 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 	case !known && allowed && servePage(w, r, name):
 		return nil
 	case !known && name != "":
-		return errorf(CodeNotFound, "there is no route %q: the page is at a path that ends with /, and package replica/admin lists the routes", name)
+		return errorf(CodeNotFound, "there is no route %q: the status page is at a path that ends with /, "+
+			"and the documentation of package replica/admin lists the routes", name)
 	case !allowed:
 		w.Header().Set("Allow", method)
-		return errorf(CodeMethod, "this route needs the method %s", method)
+		return errorf(CodeMethod, "this route needs the HTTP method %s", method)
 	}
 	if refusal := h.guard.check(r, route.needs); refusal != nil {
 		return refusal
@@ -190,13 +191,13 @@ func servePage(w http.ResponseWriter, r *http.Request, name string) (found bool)
 func number(r *http.Request, name string) (n uint64, given bool, err error) {
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
-		return 0, true, errorf(CodeInvalid, "the parameters are malformed: %v", err)
+		return 0, true, errorf(CodeInvalid, "the query parameters are malformed: %v", err)
 	}
 	if !query.Has(name) {
 		return 0, false, nil
 	}
 	if n, err = strconv.ParseUint(strings.TrimSpace(query.Get(name)), 10, 64); err != nil {
-		return 0, true, errorf(CodeInvalid, "%s=%q: this is no whole number from 0 to 2^64-1", name, query.Get(name))
+		return 0, true, errorf(CodeInvalid, "%s=%q: the parameter must be a whole number from 0 to 2^64-1", name, query.Get(name))
 	}
 	return n, true, nil
 }
@@ -214,7 +215,7 @@ func (h *handler) memberOf(r *http.Request) (m replica.AnyMember, group uint64, 
 	case err != nil:
 		return nil, 0, err
 	case h.host == nil && group != 0:
-		return nil, 0, errorf(CodeNotFound, "there is no group %d: this is a single member, not a Host, so leave the group out", group)
+		return nil, 0, errorf(CodeNotFound, "there is no group %d: this is a single member, not a multi-group Host, so leave the group out", group)
 	case h.host == nil:
 		return h.member, 0, nil
 	case !given:

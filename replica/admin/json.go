@@ -20,7 +20,7 @@ func (id *ID) UnmarshalJSON(data []byte) error {
 	}
 	n, err := strconv.ParseUint(strings.Trim(string(data), `" `), 10, 64)
 	if err != nil {
-		return fmt.Errorf("%s is no id: an id is a whole number below 2^64", data)
+		return fmt.Errorf("%s is not a valid id: it must be a whole number below 2^64", data)
 	}
 	*id = ID(n)
 	return nil

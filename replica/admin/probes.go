@@ -75,9 +75,9 @@ func (h *handler) getReady(w http.ResponseWriter, r *http.Request) error {
 		problem := cmp.Or(ended(m), s.Unready)
 		switch {
 		case problem == "" && len(s.Members) == 0: // Done is closed only when the machine has returned
-			return "this member is ending"
+			return "this member is shutting down"
 		case problem == "" && onlyLeader && s.Leader != s.ID:
-			return "this member does not lead"
+			return "this member is not the leader"
 		}
 		return problem
 	})

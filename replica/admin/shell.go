@@ -16,24 +16,26 @@ const (
 
 func (h *handler) postShell(w http.ResponseWriter, r *http.Request) error {
 	if h.shell == nil {
-		return errorf(CodeForbidden, "this program does not allow a shell: set admin.Options.Shell to the method Shell of its raftsql.DB")
+		return errorf(CodeForbidden, "the SQL shell is not enabled in this application: "+
+			"set admin.Options.Shell to the Shell method of its raftsql.DB")
 	}
 	timeout, _ := duration(r, "timeout", 0) // newPatience reports the error
 	if timeout > longestScriptTime {
-		return errorf(CodeInvalid, "a script may take at most %v: give a shorter timeout, and divide the work", longestScriptTime)
+		return errorf(CodeInvalid, "the timeout of a SQL script may be at most %v: "+
+			"give a shorter timeout, and split the work into several scripts", longestScriptTime)
 	}
 	select {
 	case h.scripts <- struct{}{}:
 		defer func() { <-h.scripts }()
 	default:
-		return errorf(CodeUnavailable, "this member runs %d scripts already: try again later, or on another member", mostScripts)
+		return errorf(CodeUnavailable, "this member is at its limit of %d concurrent SQL scripts: try again later, or on another member", mostScripts)
 	}
 	script, err := io.ReadAll(io.LimitReader(steadyReader{r.Body, liftDeadlines(w)}, largestScript+1))
 	switch {
 	case err != nil:
-		return errorf(CodeInvalid, "the script has not arrived whole, so nothing has run: %v", err)
+		return errorf(CodeInvalid, "the SQL script was not received completely, so nothing has run: %v", err)
 	case len(script) > largestScript:
-		return errorf(CodeInvalid, "a script may have at most %d MiB: divide it", largestScript>>20)
+		return errorf(CodeInvalid, "a SQL script may be at most %d MiB: split it into smaller scripts", largestScript>>20)
 	}
 	return h.runScript(w, r, string(script))
 }
@@ -52,7 +54,7 @@ func (h *handler) runScript(w http.ResponseWriter, r *http.Request, script strin
 	defer alive.stop() // the shell may panic
 	write := r.URL.Query().Get("write") == "true"
 	answer, err := h.shell(p.ctx, script, write)
-	h.log.Info("an operator's script has run", "from", r.RemoteAddr, "write", write, "bytes", len(script), "failed", err != nil)
+	h.log.Info("ran a SQL script for an admin request", "from", r.RemoteAddr, "write", write, "bytes", len(script), "failed", err != nil)
 	if answer == nil {
 		return alive.answer(Result{}, p.explain(err))
 	}

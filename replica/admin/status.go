@@ -56,8 +56,8 @@ func survey(ctx context.Context, m replica.AnyMember) Status {
 	}
 	if why != "" {
 		return Status{
-			Asked: ID(own.ID), Level: Critical, Summary: "This member has ended", Members: []Member{},
-			Advice: []string{"This member has ended: " + why + ". Ask another member about the cluster."},
+			Asked: ID(own.ID), Level: Critical, Summary: "This member has stopped", Members: []Member{},
+			Advice: []string{"This member has stopped: " + why + ". Ask another member about the cluster."},
 		}
 	}
 	return v.withSplit(v.describe())
@@ -76,7 +76,8 @@ func (v *view) withSplit(s Status) Status {
 
 // whySilent explains why a member does not answer.
 func whySilent(m replica.MemberStatus) string {
-	return cmp.Or(m.LastError, "no answer, although no connection has failed: its process may hang, may not run this group, or the network may drop packets")
+	return cmp.Or(m.LastError, "the member is not responding, although no connection has failed: "+
+		"its process may be hung or not running this group, or the network may drop packets")
 }
 
 func (v *view) describe() Status {
@@ -91,8 +92,8 @@ func (v *view) describe() Status {
 	}
 	if v.own.Waiting != "" || len(v.members) == 0 {
 		s.Level = Critical
-		s.Summary = "This member does not take part yet"
-		s.Advice = append(s.Advice, "This member waits: "+cmp.Or(v.own.Waiting, "no cluster has added it yet"))
+		s.Summary = "This member has not joined a cluster yet"
+		s.Advice = append(s.Advice, "This member is waiting to join: "+cmp.Or(v.own.Waiting, "no cluster has added it yet"))
 	}
 	for _, known := range sortedByAddress(v.members) {
 		s.Members = append(s.Members, v.member(known))
@@ -113,8 +114,9 @@ func (v *view) describe() Status {
 	s.Advice = append(s.Advice, majority.Advice(v.remedies())...)
 	undecided := noStatePrevails(s.Members)
 	if undecided {
-		s.Advice = append(s.Advice, "The states differ, and no majority has the same one, so replace no member yet. Check that replica.Digester gives equal states "+
-			"the same bytes. Then find out where Apply depends on more than the state and the command, and restore a state that you trust.")
+		s.Advice = append(s.Advice, "The members' states differ, and no majority agrees on one state, so replace no member yet. "+
+			"Check that replica.Digester gives equal states "+
+			"the same bytes. Then look for nondeterminism in the state machine's Apply, and restore a state that you trust.")
 	}
 	var differing []string
 	for i, m := range s.Members {
@@ -139,7 +141,7 @@ func (v *view) describe() Status {
 	}
 	// The rest leaves the level as it is, so that a rolling upgrade goes on. Other bytes prove no other state.
 	if len(differing) > 0 {
-		s.Advice = append(s.Advice, fmt.Sprintf("At the last comparison, the snapshot had other bytes on %s. %s", advice.Named("member", differing), bothCauses))
+		s.Advice = append(s.Advice, fmt.Sprintf("When the members were last compared, the snapshot bytes differed on %s. %s", advice.Named("member", differing), bothCauses))
 	}
 	if v.own.Notice != "" {
 		s.Advice = append(s.Advice, v.own.Notice+".")
@@ -206,11 +208,11 @@ func noteTwoVoters(s *Status) {
 	}
 }
 
-const needsThird = "If either of them stops, no command is answered: add a third."
+const needsThird = "If either voter stops, the cluster cannot commit commands: add a third."
 
 // bothCauses explains replica.MemberStatus.Differs.
-const bothCauses = "Either Apply depends on more than the state and the command. Or equal states give different bytes, as with maps, " +
-	"compression, database pages or another version. A replica.Digester on all members tells which."
+const bothCauses = "Either Apply is nondeterministic, or equal states produce different snapshot bytes because of map order, " +
+	"compression, database page layout or mixed versions. To find out which, implement replica.Digester on all members."
 
 // noStatePrevails reports whether all voters that answer have diverged. A comparison without a majority marks them all.
 func noStatePrevails(members []Member) bool {
@@ -242,7 +244,8 @@ func (v *view) member(known replica.MemberStatus) Member {
 	}
 	judged := v.judged(known.ID)
 	if said == nil && !seen.Outdated && !judged.Unfit {
-		m.Warnings = []string{"it has not answered the member that was asked. It may have just failed or started, or only that connection fails: ask again"}
+		m.Warnings = []string{"the member did not respond to the status query. It may have just failed or started, " +
+			"or be unreachable only from the member that you asked: check the status again"}
 	} else if said != nil {
 		m.Warnings = slices.Concat(said.Warnings, v.brokenLinks(said))
 		m.Usage = usageOf(said.Usage)
@@ -255,7 +258,7 @@ func (v *view) member(known replica.MemberStatus) Member {
 	switch {
 	case seen.Diverged:
 		m.State = StateDiverged
-		m.Problem = "the last comparison found another state on it than on most members"
+		m.Problem = "the member's state differed from that of most members at the last comparison"
 	case said != nil && said.Waiting != "":
 		m.State, m.Problem = StateWaiting, said.Waiting
 	case judged.Unfit && m.Role != RoleJoining:
@@ -292,7 +295,7 @@ func (v *view) observations(id uint64) (seen replica.MemberStatus) {
 func (v *view) brokenLinks(from *replica.Status) (broken []string) {
 	for _, to := range from.Members {
 		if to.LastError != "" && (v.report(to.ID) != nil || v.heardBy(to.ID) != nil) {
-			broken = append(broken, fmt.Sprintf("it cannot reach member %s, which runs: %s", v.members.name(to.ID), to.LastError))
+			broken = append(broken, fmt.Sprintf("it cannot reach member %s, which is running: %s", v.members.name(to.ID), to.LastError))
 		}
 	}
 	return broken
@@ -316,20 +319,22 @@ func refusesUs(m replica.MemberStatus) bool {
 }
 
 func (v *view) remedies() advice.Remedies {
-	r := advice.Remedies{Replace: "If a disk is gone, start a member with a new id and Config.Join, and replace the silent one by it."}
+	r := advice.Remedies{Replace: "If a member's disk is lost, start a member with a new id and Config.Join, " +
+		"and replace the unreachable member with it."}
 	if v.own.HasPeers {
-		r.Replace = "If a disk is gone, start the member on a new one: it takes the place of the silent one."
+		r.Replace = "If a member's disk is lost, restart it with an empty disk: it replaces the old member automatically."
 	}
-	r.Replace = "If it runs, remove the cause that is named for it. " + r.Replace
+	r.Replace = "If an unreachable member is already running, fix the problem shown for it. " + r.Replace
 	if slices.ContainsFunc(v.own.Members, refusesUs) {
-		r.Recover = "But a member that runs refuses this one, so the cluster probably goes on without it. Recover nothing here: " +
-			"that would make a second cluster. Ask the other members, and replace this one."
+		r.Recover = "However, a running member rejects this member, so the cluster is probably operating without it. " +
+			"Do not run a recovery here: that would create a second cluster. Check the other members' status, and replace this member."
 		return r
 	}
 	newest := slices.MaxFunc(v.reports, replica.Status.CompareLog)
-	r.Recover = fmt.Sprintf("If they run, ask them: they may go on without this member. If no majority can come back, "+
-		"because disks are gone for good or hold older copies, stop all members, and run "+
-		"“raftctl recover” on the directory with the newest log; of the members that answer, %s has it. The latest commands may then be lost.", v.members.name(newest.ID))
+	r.Recover = fmt.Sprintf("If the unreachable members are running, check their status: they may be operating without this member. "+
+		"If no majority can come back, because disks are permanently lost or hold outdated data, stop all members, and run "+
+		"“raftctl recover” on the directory with the newest log; of the reachable members, %s has it. "+
+		"The latest commands may then be lost.", v.members.name(newest.ID))
 	return r
 }
 
@@ -338,24 +343,25 @@ func (v *view) remedies() advice.Remedies {
 func adviceOn(m Member, undecided bool) string {
 	switch {
 	case m.State == StateDiverged && !undecided:
-		return "has another state than most members. Keep a copy of its directory, find out where Apply depends on " +
-			"more than the state and the command, and then replace the member."
+		return "has a different state from most members. Back up its data directory, find the nondeterminism in " +
+			"the state machine's Apply, and then replace the member."
 	case m.State == StateWaiting:
-		return "does not take part yet: " + m.Problem
+		return "has not joined the cluster yet: " + m.Problem
 	case m.State == StateSilent && (m.Role == RoleJoining || m.Role == RoleNonVoter) && phrase.OlderCopy.In(m.Problem):
-		return "has ended on an older copy of its directory. Put the newer directory back, or remove the member. No majority depends on it."
+		return "stopped because its data directory is an outdated copy. Put the newer directory back, or remove the member. " +
+			"It is not needed for a majority."
 	case m.State == StateSilent && m.Role == RoleJoining:
-		return fmt.Sprintf("is being added, but does not answer. Start it with the id %d and Config.Join, or remove it.", m.ID)
+		return fmt.Sprintf("is being added, but is not responding. Start it with the id %d and Config.Join, or remove it.", m.ID)
 	case m.State == StateSilent && m.Role == RoleNonVoter:
-		return "does not answer. Start the non-voter again, or remove it. No majority depends on it."
+		return "is not responding. Start the non-voter again, or remove it. It is not needed for a majority."
 	case m.State == StateUnfit:
-		return "runs, but counts as failed: " + withRemedy(m.Problem)
+		return "is running, but counts as failed: " + withRemedy(m.Problem)
 	case m.State == StateImpaired:
-		return "counts, but " + withRemedy(m.Problem)
+		return "still counts as available, but " + withRemedy(m.Problem)
 	case m.State == StateUnready:
 		return "is not ready: " + m.Problem + ". Restart no other member until it is."
 	case m.State == StateLagging && m.Role != RoleJoining:
-		return "is " + m.Problem + ". Restart no other member until it has caught up. If the lag grows, look at its disk, its network and its log."
+		return "is " + m.Problem + ". Restart no other member until it has caught up. If the lag grows, check its disk, network and logging output."
 	}
 	return ""
 }

@@ -28,7 +28,7 @@ func (s *Status) noteVersions(of func(id uint64) uint64) {
 	for _, version := range all {
 		names = append(names, strconv.FormatUint(version, 10))
 	}
-	s.Summary += "; the program runs in versions " + strings.Join(names, " and ")
+	s.Summary += "; the members run application versions " + strings.Join(names, " and ")
 }
 
 // versionOf prefers what a member says of itself.

@@ -45,7 +45,8 @@ func OpenAuthority(certFile, keyFile, name string) (*Authority, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		for _, path := range []string{certFile, keyFile} {
 			if _, err := os.Stat(path); err == nil {
-				return nil, fmt.Errorf("%s is there, the other half of the authority is not: remove or restore it", path)
+				return nil, fmt.Errorf("the CA needs a certificate and a key, but only %s exists: "+
+					"restore the missing file, or remove this one to create a new CA", path)
 			}
 		}
 		return a, a.Rotate(name)
@@ -66,9 +67,9 @@ func OpenAuthority(certFile, keyFile, name string) (*Authority, error) {
 	}
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("the authority: %w", err)
+		return nil, fmt.Errorf("loading the CA: %w", err)
 	case !a.cert.IsCA:
-		return nil, fmt.Errorf("%s is not that of an authority", certFile)
+		return nil, fmt.Errorf("%s is not a CA certificate", certFile)
 	}
 	return a, nil
 }
@@ -139,7 +140,7 @@ func ForHosts(name string, hosts []string) *x509.Certificate {
 // for the duration life, or until the CA expires if that is earlier. Issue fails if the CA has already expired.
 func (a *Authority) Issue(certFile, keyFile string, template *x509.Certificate, life time.Duration) error {
 	if time.Now().After(a.cert.NotAfter) {
-		return fmt.Errorf("the authority has expired on %s: first replace it, as with \"raftctl certs rotate\"", a.cert.NotAfter.Format(time.DateOnly))
+		return fmt.Errorf("the CA expired on %s: replace it first, for example with \"raftctl certs rotate\"", a.cert.NotAfter.Format(time.DateOnly))
 	}
 	cert, key, err := sign(template, earlier(time.Now().Add(life), a.cert.NotAfter), a.cert, a.key)
 	if err != nil {

@@ -26,7 +26,7 @@ func In(dir string) Files {
 func Load(dir string) (*tls.Config, error) {
 	config, err := In(dir).Load(slog.Default())
 	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("%w: the directory needs tls.crt, tls.key and ca.crt, as in certs/members after \"raftctl certs issue\"", err)
+		err = fmt.Errorf("%w: the directory needs tls.crt, tls.key and ca.crt, which \"raftctl certs issue\" writes to certs/members", err)
 	}
 	return config, err
 }
@@ -45,7 +45,7 @@ func Load(dir string) (*tls.Config, error) {
 // For a server whose clients have no certificates, use &tls.Config{GetCertificate: config.GetCertificate}.
 func (f Files) Load(log *slog.Logger) (*tls.Config, error) {
 	if f.CA == "" {
-		return nil, errors.New("mutual TLS needs the file of the authority")
+		return nil, errors.New("mutual TLS needs a CA certificate file: set Files.CA")
 	}
 	s, err := open(f, log, f.checkMutual)
 	if err != nil {
@@ -75,7 +75,7 @@ func (f Files) checkMutual(p *credentials) error {
 			return fmt.Errorf("%s must allow both server and client authentication: %w", f.Cert, err)
 		case is && invalid.Reason == x509.Expired:
 		case err != nil:
-			return fmt.Errorf("no authority in %s has signed %s: copy all files from the same source: %w", f.CA, f.Cert, err)
+			return fmt.Errorf("no CA in %s has signed %s: copy all files from the same source: %w", f.CA, f.Cert, err)
 		}
 	}
 	return nil
@@ -146,7 +146,7 @@ func (s *Source) Client(check func(tls.ConnectionState) error) *tls.Config {
 		VerifyConnection: func(cs tls.ConnectionState) error {
 			pool := s.current().pool
 			if pool == nil {
-				return errors.New("no CA is named")
+				return errors.New("cannot verify the server's certificate: no CA file is configured")
 			}
 			if err := verify(cs.PeerCertificates, x509.VerifyOptions{Roots: pool}); err != nil {
 				return err

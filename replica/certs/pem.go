@@ -108,7 +108,7 @@ func authorities(file string, data []byte) ([]*x509.Certificate, error) {
 		}
 		cert, err := x509.ParseCertificate(part.Bytes)
 		if err != nil {
-			return nil, fmt.Errorf("%s: part %d: %w", file, i+1, err)
+			return nil, fmt.Errorf("%s: PEM block %d: %w", file, i+1, err)
 		}
 		all = append(all, cert)
 	}
@@ -141,9 +141,9 @@ func blocks(file string, data []byte) (text []byte, parts []*pem.Block, err erro
 		parts = append(parts, part)
 	}
 	if begun := bytes.Count(text, []byte("-----BEGIN ")); begun != len(parts) {
-		return nil, nil, fmt.Errorf("%s: %w: %d parts begin in it, but only %d are complete", file, errDamaged, begun, len(parts))
+		return nil, nil, fmt.Errorf("%s: %w: it has %d PEM blocks, but only %d are complete", file, errDamaged, begun, len(parts))
 	}
 	return text, parts, nil
 }
 
-var errDamaged = errors.New("the file is damaged, or was not copied as a whole")
+var errDamaged = errors.New("the file is corrupt or truncated")

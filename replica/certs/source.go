@@ -151,16 +151,16 @@ func (s *Source) current() *credentials {
 	now := time.Now()
 	switch {
 	case err != nil:
-		s.logOnce(err, "this member could not start with the new ones")
+		s.logOnce(err, "this member would fail to restart with the new certificate files")
 	case s.pending == nil:
 	case s.good.valid(now) && !s.pending.valid(now):
 		invalid := fmt.Errorf("%s %s", s.files.Cert, whyInvalid(s.pending, now))
-		s.logOnce(invalid, "after a restart, this member would use the new ones even if they are not valid")
+		s.logOnce(invalid, "after a restart, this member would use the new certificates even if they are not valid")
 	default:
 		s.good = s.pending
 		s.pending = nil
 		s.problem = ""
-		s.log.Info("certificates were read again", "cert", s.files.Cert, "good until", s.good.ends)
+		s.log.Info("reloaded the TLS certificates", "cert", s.files.Cert, "good until", s.good.ends)
 	}
 	return s.good
 }
@@ -187,9 +187,9 @@ func (s *Source) logOnce(err error, onRestart string) {
 // whyInvalid returns the reason why p is not valid at this time.
 func whyInvalid(p *credentials, now time.Time) string {
 	if now.Before(p.begins) {
-		return "is not good before " + p.begins.Format(time.RFC3339) + ": is the clock right?"
+		return "is not valid before " + p.begins.Format(time.RFC3339) + ": check the system clock"
 	}
-	return "has expired, or one of its authorities has, on " + p.ends.Format(time.RFC3339)
+	return "expired (or its CA did) on " + p.ends.Format(time.RFC3339)
 }
 
 // Leaf returns the current certificate.
@@ -212,10 +212,10 @@ func (s *Source) WarnOfExpiry() {
 	left := p.ends.Sub(now)
 	switch {
 	case !p.valid(now):
-		s.log.Error("a certificate is not valid, so others refuse it: replace it, which needs no restart",
+		s.log.Error("a certificate is not valid, so peers will reject it: replace the file (no restart is needed)",
 			"cert", s.files.Cert, "why", whyInvalid(p, now))
 	case left < min(expiryNotice, p.ends.Sub(p.begins)/noticeOfLife):
-		s.log.Warn("a certificate expires soon: replace it, which needs no restart",
+		s.log.Warn("a certificate expires soon: replace the file (no restart is needed)",
 			"cert", s.files.Cert, "expires", p.ends, "days", int(left.Hours()/24))
 	}
 }

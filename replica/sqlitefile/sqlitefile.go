@@ -50,7 +50,8 @@ func (s *sealer) seal() []byte {
 	return s.sum.Sum(append([]byte(sealMagic), s.header[atCounter:][:4]...))
 }
 
-var errNoDatabase = errors.New("this is not a database of SQLite. If it is compressed or encrypted, unpack it; if it is SQL, let sqlite3 read it into a file")
+var errNoDatabase = errors.New("the input is not a database in SQLite's file format. If it is compressed or encrypted, unpack it; " +
+	"if it is a SQL dump, load it into a database file with sqlite3")
 
 // Seal writes a raftsql backup to w. It calls write to produce the SQLite database file, and appends a checksum
 // trailer.
@@ -86,7 +87,7 @@ func Copy(w io.Writer, r io.Reader) (sealed bool, _ error) {
 	}
 	s := newSealer()
 	if n, err := io.CopyN(io.MultiWriter(w, s), io.MultiReader(bytes.NewReader(header), r), size); err == io.EOF {
-		return false, fmt.Errorf("the database is damaged: it ends after %d of %d bytes", n, size)
+		return false, fmt.Errorf("the database is corrupt: the file ends after %d of %d bytes", n, size)
 	} else if err != nil {
 		return false, err
 	}
@@ -102,13 +103,13 @@ func checkSeal(r io.Reader, want []byte) (sealed bool, _ error) {
 	sealed = bytes.HasPrefix(found, want[:len(want)-crc32.Size])
 	cut := len(found) > 0 && bytes.HasPrefix(want, found)
 	if (sealed || cut) && !bytes.Equal(found, want) {
-		return false, errors.New("the backup is damaged: its checksum is wrong or incomplete")
+		return false, errors.New("the backup is corrupt: its checksum is wrong or incomplete")
 	}
 	// SQLite itself may leave whole pages behind the last one, or a former seal.
 	more, err := io.Copy(io.Discard, r)
 	hasSizeOfSeal := more == 0 && len(found) == len(want)
 	if err == nil && hasSizeOfSeal && !bytes.HasPrefix(found, []byte(sealMagic)) {
-		return false, errors.New("the backup is damaged: its end is overwritten, as after a crash during a copy")
+		return false, errors.New("the backup is corrupt: its checksum trailer is overwritten, possibly by a crash while it was copied")
 	}
 	return sealed, err
 }
@@ -120,7 +121,7 @@ func sizeOf(header []byte) (int64, error) {
 	case !bytes.HasPrefix(header, []byte(Magic)):
 		return 0, errNoDatabase
 	case len(header) < headerSize:
-		return 0, errors.New("the database is damaged: it ends within its header")
+		return 0, errors.New("the database is corrupt: the file ends within its header")
 	}
 	page := int64(binary.BigEndian.Uint16(header[atPageSize:]))
 	pages := int64(binary.BigEndian.Uint32(header[atPages:]))
@@ -130,7 +131,7 @@ func sizeOf(header []byte) (int64, error) {
 	}
 	countIsValid := pages != 0 && bytes.Equal(header[atCounter:][:4], header[atValidFor:][:4])
 	if page < minPage || !countIsValid {
-		return 0, errors.New("the header of the database is damaged, or SQLite before 3.7 has written it: make a copy with VACUUM INTO")
+		return 0, errors.New("the database header is corrupt, or was written by SQLite older than 3.7: make a copy with VACUUM INTO")
 	}
 	return page * pages, nil
 }

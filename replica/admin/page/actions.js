@@ -61,19 +61,19 @@ function howToStart() {
 }
 
 function add() {
-  askFirst({heading: 'Add a member', text: `${howToStart()} It counts once it has caught up.`, button: 'Add', newcomer: true},
+  askFirst({heading: 'Add a member', text: `${howToStart()} It becomes a full member once it has caught up.`, button: 'Add', newcomer: true},
     (change) => post(`Adding ${change.address}`, 'add', change));
 }
 
 function replace(member) {
   const former = `${addressOf(member)}${status.totals ? ' in all groups of this host' : ''}`;
-  askFirst({heading: `Replace ${former}`, text: `${howToStart()} When it has caught up, the old one is removed for good.`, button: 'Replace', newcomer: true},
-    (change) => post(`Replacing ${former} by ${change.address}`, 'replace', {...change, member}));
+  askFirst({heading: `Replace ${former}`, text: `${howToStart()} When it has caught up, the old one is removed permanently.`, button: 'Replace', newcomer: true},
+    (change) => post(`Replacing ${former} with ${change.address}`, 'replace', {...change, member}));
 }
 
 function remove(member) {
   const address = addressOf(member);
-  askFirst({heading: `Remove ${address}`, text: 'The member ends, and can never come back with its id or its directory.', button: 'Remove'},
+  askFirst({heading: `Remove ${address}`, text: 'The member stops, and can never rejoin with the same id or data directory.', button: 'Remove'},
     ({force}) => post(`Removing ${address}`, 'remove', {member, force}));
 }
 
@@ -84,7 +84,7 @@ async function backUp() {
   for (;;) {
     await new Promise((done) => setTimeout(done, 250));
     const {bytes, done} = await call('GET', 'progress', {parameters: {ticket}});
-    if (done) return `The backup is sent: ${size(bytes)}. It is among the downloads of your browser.`;
+    if (done) return `The backup is sent: ${size(bytes)}. Look for it in your browser's downloads.`;
     if (bytes > 0) say('said', `Backing up: ${size(bytes)} …`);
   }
 }
@@ -92,8 +92,8 @@ async function backUp() {
 export function actionForms(refreshPage) {
   refresh = refreshPage;
   onMemberButton({
-    lead: (member) => post(`Handing over to ${addressOf(member)}`, 'lead', {member}),
-    promote: (member) => post(`Giving ${addressOf(member)} a vote`, 'add', {member}),
+    lead: (member) => post(`Transferring leadership to ${addressOf(member)}`, 'lead', {member}),
+    promote: (member) => post(`Promoting ${addressOf(member)} to voter`, 'add', {member}),
     replace, remove,
   });
   $('add').addEventListener('click', add);

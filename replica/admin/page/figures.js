@@ -31,7 +31,7 @@ function trend(valueAt) {
 function latency(members, idle, drawing = null) {
   const done = work(members);
   if (!done) return pending(members.some((m) => callsOf(m.usage)));
-  return done.latency === null ? absent(idle ? 'idle' : 'no answers') : value(time(done.latency), drawing);
+  return done.latency === null ? absent(idle ? 'idle' : 'no responses') : value(time(done.latency), drawing);
 }
 
 const hasDisk = (m) => m?.usage?.disk_size_bytes > 0;
@@ -46,7 +46,7 @@ export function figuresOf(m, status) {
   const done = work([m]);
   const commands = byAnswers(status) ? done?.rate ?? null : rate((s) => memberOf(s, m.id)?.log?.applied);
   // The counters of a host do not tell which of its groups has answered.
-  const answered = byAnswers(status) ? 'answered here' : done && status.group === undefined && `${count(done.rate)} answered here`;
+  const answered = byAnswers(status) ? 'served here' : done && status.group === undefined && `${count(done.rate)} served here`;
   return el('dl', {},
     figure('commands', `${unit()}/s`, commands === null ? pending(callsOf(m.usage) || !showsTransactions() && m.log) : value(count(commands)), answered),
     figure('latency', 'Latency', latency([m], status.level !== 'critical' && m.state !== 'unfit'), done?.sync && `disk write ${time(done.sync)}`),
@@ -67,7 +67,7 @@ export function showOverview(status) {
   const upToDate = members.filter((m) => m.lag === 0).length;
   const noLag = `${upToDate < members.length ? `${upToDate} of ${members.length}` : 'all'} up to date`;
   settle($('overview'), members.length === 0 ? [] : [
-    figure('commands', `${unit()} a second`, commands() === null ? pending(byAnswers(status) ? reporting : committed(status)) : value(count(commands()), trend(commands)),
+    figure('commands', `${unit()} per second`, commands() === null ? pending(byAnswers(status) ? reporting : committed(status)) : value(count(commands()), trend(commands)),
       byAnswers(status) ? `on ${who}` : 'committed'),
     figure('latency', 'Mean latency', latency(members, status.level !== 'critical', trend((end) => work(members, end)?.latency)), `on ${who}`),
     figure('lag', 'Largest lag, in entries', last ? value(number(last.lag)) : absent(), last && (last.lag > 0 ? `on ${last.address}` : noLag)),

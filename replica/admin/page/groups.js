@@ -14,7 +14,7 @@ const causeOf = (g) => g.level + (g.problem ?? '').replace(/entry \d+|\d+ of \d+
 
 function tile(g, leader) {
   const commands = rate((s) => s.groups.find((other) => other.group === g.group)?.applied || undefined);
-  const title = g.voters ? `${leader ? `Led by ${leader}` : 'No leader'}; ${g.working} of ${g.voters} voters answer` : null;
+  const title = g.voters ? `${leader ? `Led by ${leader}` : 'No leader'}; ${g.working} of ${g.voters} voters are reachable` : null;
   return el('li', {id: `group-${g.group}`}, el('a', {id: `open-${g.group}`, href: `#group=${g.group}`, title},
     el('b', {}, el('span', {class: 'spoken'}, 'Group '), g.group), ' ', el('span', {class: 'small'}, commands === null ? '–' : `${count(commands)}/s`)));
 }

@@ -54,13 +54,13 @@ function showVerdict(name, summary) {
   document.title = `${word} · ${$('title').textContent}`;
 }
 
-const age = () => shownAt ? `The figures are those of ${shownAt.toLocaleTimeString('en-GB')}.` : '';
+const age = () => shownAt ? `Last updated at ${shownAt.toLocaleTimeString('en-GB')}.` : '';
 
 // showPause takes the verdict back, because it may no longer be true.
 const showPause = () => showVerdict('paused', `This page is not being updated. ${age()}`);
 
 function scope(status) {
-  if (status.totals) return 'The lag of another host covers the groups that this one leads.';
+  if (status.totals) return 'The lag shown for other hosts counts only the groups that this host leads.';
   return status.group === undefined ? '' : 'Latency and disk space cover all groups of a host.';
 }
 
@@ -81,14 +81,14 @@ function show(status) {
   showGroups(status);
   showTools(status);
   showLock(status.locked ?? (hasLeader(status) ? null : {error: 'Changes and backups need a leader.'}));
-  say('about', `${archive} As seen from ${own}${status.cluster ? `, cluster id ${status.cluster}` : ''}. Rates and latencies are means of about 5 seconds. ${scope(status)}`.trim());
+  say('about', `${archive} As seen from ${own}${status.cluster ? `, cluster id ${status.cluster}` : ''}. Rates and latencies are averaged over about 5 seconds. ${scope(status)}`.trim());
 }
 
 function showFailure(e) {
   const code = e.cause?.code; // set if the handler has refused
-  if (code === 'token') showVerdict('locked', 'This page needs the token');
+  if (code === 'token') showVerdict('locked', 'This page needs the admin token');
   else if (code) showVerdict('refused', e.message);
-  else showVerdict('lost', `The member that serves this page does not answer: ${e.message}`);
+  else showVerdict('lost', `The member that serves this page is not responding: ${e.message}`);
   showAdvice(code ? [] : [`Open the page of another member: the cluster may still work. Then check this member, and your connection to it. ${age()}`]);
   $('tools').hidden = true;
   showLock(code === 'token' ? e.cause : null);
@@ -106,7 +106,7 @@ function keepingFocus(change) {
 // refresh shows the present Status. With onlyLive, it leaves a paused page as it is.
 async function refresh(onlyLive = false) {
   const request = ++latest;
-  const {status, error} = await load().then((status) => status?.members ? {status} : {error: new Error('another server has answered')}, (error) => ({error}));
+  const {status, error} = await load().then((status) => status?.members ? {status} : {error: new Error('the response is not a cluster status, so it probably came from another server')}, (error) => ({error}));
   if (request !== latest || onlyLive && paused()) return;
   keepingFocus(() => {
     document.body.classList.toggle('stale', !status);

@@ -36,10 +36,10 @@ export function withoutRemedy(text, {advice}) {
 }
 
 function notes(m, status) {
-  const problems = new Set([m.problem, ...(m.warnings ?? []).map((text) => withoutRemedy(text, status)), m.differs && 'its snapshot had other bytes at the last comparison; its state may be equal']);
+  const problems = new Set([m.problem, ...(m.warnings ?? []).map((text) => withoutRemedy(text, status)), m.differs && 'its snapshot bytes differed from those of other members at the last comparison; its state may still be equal']);
   const facts = [
     m.state === 'silent' && m.lag > 0 && `${entries(m.lag)} behind`,
-    m.log?.restoring_bytes && `has got ${size(m.log.restoring_bytes)} of a backup that is being restored`,
+    m.log?.restoring_bytes && `has received ${size(m.log.restoring_bytes)} of a backup that is being restored`,
   ];
   const lines = (texts, kind) => [...texts].filter(Boolean).map((text) => el('p', {class: kind}, text));
   const all = [...lines(problems, 'problem'), ...lines(facts, 'small')];
@@ -65,5 +65,5 @@ export function showMembers(status) {
   // A wide window shows all members at once, so they keep their places there.
   const members = phone.matches ? [...status.members].sort((a, b) => rank(a) - rank(b)) : status.members;
   say('members-heading', status.totals ? 'Hosts' : 'Members');
-  settle($('members'), members.length > 0 ? members.map((m) => row(m, status)) : [el('p', {class: 'small'}, 'None are known.')]);
+  settle($('members'), members.length > 0 ? members.map((m) => row(m, status)) : [el('p', {class: 'small'}, 'No members are known.')]);
 }
