@@ -104,7 +104,7 @@ func TestRestoreRefusesBadInput(t *testing.T) {
 		refuses(io.MultiReader(bytes.NewReader(bareState(1)), iotest.ErrReader(errors.New("link down"))), Counters{}, "link down")
 		var own Counters
 		require.NoError(t, c.Member(1).Read(t.Context(), func(c Counters) { own = c }))
-		refuses(bytes.NewReader(good), own, "scratch is the machine of this member")
+		refuses(bytes.NewReader(good), own, "scratch argument is this member's live state machine")
 
 		assert.Equal(t, last, statusOf(c.Member(1)).LastIndex)
 		left, _ := c.Disk(1).List(filepath.Join(c.Dir(1), "snapshots", "0"))

@@ -46,7 +46,7 @@ func TestMetrics(t *testing.T) {
 
 		var text strings.Builder
 		require.NoError(t, m.WritePrometheus(&text))
-		assert.Contains(t, text.String(), "# HELP replica_commands_total Commands answered on this member.\n"+
+		assert.Contains(t, text.String(), "# HELP replica_commands_total Commands completed successfully on this member.\n"+
 			"# TYPE replica_commands_total counter\nreplica_commands_total{member=\"1\"} 100\n")
 		assert.Contains(t, text.String(), fmt.Sprintf("\nreplica_log_written_bytes_total{member=\"1\"} %d\n", m.LogBytes))
 		data, err := json.Marshal(m)

@@ -49,7 +49,7 @@ func TestTokenText(t *testing.T) {
 	}
 	for i := range len(tokenText) {
 		for _, text := range []string{tokenText[:i] + "z" + tokenText[i+1:], tokenText[:i] + tokenText[i+1:], tokenText + tokenText[i:]} {
-			assert.ErrorContains(t, token.UnmarshalText([]byte(text)), "damaged", text)
+			assert.ErrorContains(t, token.UnmarshalText([]byte(text)), "corrupt", text)
 		}
 	}
 	assert.Equal(t, tokenText, token.String())

@@ -43,7 +43,7 @@ func TestAdviceOnStallIsGivenOnce(t *testing.T) {
 				t.Log(advice)
 				require.Equal(t, 1, strings.Count(advice, "correct the program"))
 				require.Equal(t, 1, strings.Count(advice, "its state machine has stalled"))
-				require.Equal(t, test.stalled == 3, strings.Contains(advice, "has this trouble"))
+				require.Equal(t, test.stalled == 3, strings.Contains(advice, "problem affects the whole"))
 				require.Equal(t, test.stalled == 1, strings.Contains(advice, "replace"))
 				for id := range uint64(test.stalled) {
 					require.Contains(t, advice, network.Address(id+1))

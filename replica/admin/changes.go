@@ -85,7 +85,7 @@ func readChange(body io.Reader) (c Change, _ error) {
 	in.DisallowUnknownFields()
 	if err = in.Decode(&c); err == nil {
 		if _, err = in.Token(); err == nil {
-			err = errors.New("unexpected data after the JSON object")
+			err = errors.New("unexpected data follows the JSON object")
 		}
 	}
 	if err != io.EOF {

@@ -89,7 +89,7 @@ func TestAddDoesNotTakeANewMemberForTheLostOne(t *testing.T) {
 		c.Start(3, func(cfg *replica.Config) { cfg.ID, cfg.Members, cfg.Address, cfg.Join = 0, nil, c.Address(3), true })
 		c.on(1).await("status", http.StatusOK, "lost its disk")
 		e := decode[admin.Error](t, c.on(1).send(http.MethodPost, "add", fmt.Sprintf(`{"address": %q}`, c.Address(3))), http.StatusBadRequest)
-		require.Contains(t, e.Message, "replace the one by the other")
+		require.Contains(t, e.Message, "use replace instead of add")
 		c.on(1).post("replace", admin.Change{Member: c.Address(3), Address: c.Address(3)})
 	})
 }
@@ -102,7 +102,7 @@ func TestReplaceWithPeersNeedsNoID(t *testing.T) {
 				former := admin.ID(c.Member(3).Status().ID)
 				c.Kill(3)
 				c.Wipe(3)
-				c.on(2).await("status", http.StatusOK, "start the member on a new one")
+				c.on(2).await("status", http.StatusOK, "restart it with an empty disk")
 				time.AfterFunc(5*time.Second, func() { c.Start(server) })
 				c.on(2).post("replace", admin.Change{Member: c.Address(3), Address: c.Address(server)})
 				s := c.on(2).status()
@@ -139,7 +139,7 @@ func TestErrorsNameTheCause(t *testing.T) {
 			{"POST remove", strings.Repeat(" ", 1<<17), 400, "more than"},
 			{"POST remove", `{"member": "elsewhere:1"}`, 404, c.Address(1)},
 			{"POST remove", `{"member": "2"}`, 409, "majority"},
-			{"POST add", `{"id": 1e3, "address": "a:1"}`, 400, "1e3 is no id"},
+			{"POST add", `{"id": 1e3, "address": "a:1"}`, 400, "1e3 is not a valid id"},
 			{"POST add", `{"id": 4}`, 400, `"address" is missing`},
 			{"POST add", `{"address": "a:1"}`, 400, "no host at a:1 has named its id"},
 			{"POST add?timeout=5", "", 400, "such as 30s"},

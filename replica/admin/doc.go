@@ -31,7 +31,8 @@
 //
 //	curl -H "Authorization: Bearer $RAFT_TOKEN" -d '{"member": "10.0.0.3:7000"}' http://10.0.0.1:8000/raft/remove
 //
-// Each route calls the replica.Member method of the same name. If it fails, the response is an [Error]. On a Host,
+// A route that is named after a method of replica.Member, such as add or backup, does what that method does.
+// If a request fails, the response is an [Error]. On a Host,
 // the parameter group=N chooses the group. Without it, status, health, ready, ok-to-stop, metrics and replace apply
 // to the whole host.
 //
@@ -56,8 +57,8 @@
 // normal election, and after a network link fails if it can still serve. With the parameter leader, the probe
 // succeeds only on the leader. It contacts no other member, and responds immediately.
 //
-// No member is ready until all initial members are running. So a Kubernetes StatefulSet needs podManagementPolicy:
-// Parallel, and its headless Service needs publishNotReadyAddresses: true.
+// No member is ready until all initial members are running. So a Kubernetes StatefulSet needs
+// podManagementPolicy: Parallel, and its headless Service needs publishNotReadyAddresses: true.
 //
 // A Host becomes ready when each of its groups has started and caught up once. It does not wait for groups that
 // have failed, that it has not joined yet, or that lack a majority. It then stays ready while any group is, so that

@@ -19,7 +19,7 @@ const defaultLimit = 100
 
 func (h *handler) getGroups(w http.ResponseWriter, r *http.Request) error {
 	if h.host == nil {
-		return errorf(CodeNotFound, "this is a single member, not a multi-group Host, so it has no groups to list: request its status instead")
+		return errorf(CodeNotFound, "this is a single member, not a Host, so it has no groups to list: request its status instead")
 	}
 	offset, _, err := number(r, "offset")
 	limit, given, limitErr := number(r, "limit")
@@ -339,7 +339,7 @@ var groupAdvice = [none]string{
 		"Otherwise fix the cause, and start the group again.",
 	split: "Split brain after a recovery: decide immediately which cluster to keep for %s.",
 	noMajority: "Writes cannot complete in %s. Restart the unreachable hosts with their existing data: if they keep running, nothing is lost. " +
-		"If no majority can come back, because disks are permanently lost or hold outdated data, see “raftctl recover”.",
+		"If no majority can come back, because disks are permanently lost or hold older copies of the data, see “raftctl recover”.",
 	tooFewFit: "Writes may not complete, because too many members are unhealthy in %s.",
 	diverged: "The members' states differ in %s. Look for nondeterminism in the state machine's Apply. " +
 		"The status of the group says whether to replace a member.",

@@ -32,16 +32,16 @@ func TestAccess(t *testing.T) {
 			read, manage    int
 			text            string
 		}{
-			{"no token is set", o{}, local, bearer, 200, 403, "only reads"},
-			{"an empty token is none", o{}, local, "Authorization: Bearer ", 200, 403, "only reads"},
+			{"no token is set", o{}, local, bearer, 200, 403, "read-only"},
+			{"an empty token is none", o{}, local, "Authorization: Bearer ", 200, 403, "read-only"},
 			{"the token", o{Token: token}, named, bearer, 200, 200, ""},
-			{"none is sent", o{Token: token}, local, "", 200, 401, "needs the token"},
+			{"none is sent", o{Token: token}, local, "", 200, 401, "needs the admin token"},
 			{"a wrong one", o{Token: token}, local, bearer + "0", 200, 401, "not the one"},
 			{"as an editor saves it", o{Token: "\ufeff\"" + token + "\"\r\n"}, local, bearer, 200, 200, ""},
 			{"sent with quotes", o{Token: token}, local, "Authorization: bearer '" + token + "'", 200, 200, ""},
 			{"a blank token", o{Token: "\n"}, local, "Authorization: Bearer ", 200, 403, "is empty"},
 			{"two lines", o{Token: "# ours\n" + token}, local, bearer, 200, 403, "several lines"},
-			{"private", o{Token: token, Private: true}, local, "", 401, 401, "needs the token"},
+			{"private", o{Token: token, Private: true}, local, "", 401, 401, "needs the admin token"},
 			{"private, with the token", o{Token: token, Private: true}, local, bearer, 200, 200, ""},
 			{"a cookie", o{Authorize: cookie}, local, session + "|Sec-Fetch-Site: same-origin", 200, 200, ""},
 			{"no cookie", o{Authorize: cookie}, local, "", 200, 403, "log in first"},

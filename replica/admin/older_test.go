@@ -24,7 +24,7 @@ func TestAdviceDoesNotStartAnOlderCopy(t *testing.T) {
 		"only the leader knows": {[]replica.Status{report(2, "", absent), report(1, "", older)}, "has ended member c.*with a new id", "Start member"},
 		"all others are older":  {[]replica.Status{report(1, older, older)}, "has ended members b and c.*older copies.*raftctl recover", "Start member|nothing is lost"},
 		"one is only down":      {[]replica.Status{report(1, absent, older)}, "Start member b again.*has ended member c", "nothing is lost"},
-		"one was recovered":     {[]replica.Status{report(1, absent, "it "+string(phrase.Recovered)+"; keep it stopped")}, "Start member b again.*Keep member c stopped", "Recover nothing"},
+		"one was recovered":     {[]replica.Status{report(1, absent, "it "+string(phrase.Recovered)+"; keep it stopped")}, "Start member b again.*Keep member c stopped", "Do not run a recovery"},
 		"the cause is unknown":  {[]replica.Status{report(1, absent, absent)}, "if they keep running.*older copies.*raftctl recover", "has ended"},
 	} {
 		t.Run(name, func(t *testing.T) {

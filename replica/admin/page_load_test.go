@@ -141,6 +141,6 @@ func TestPageOfHostSaysCauseOnce(t *testing.T) {
 	holds(p, allBusy)
 	pictures(p, "host-healthy", 3*time.Second)
 	require.NoError(t, hosts[2].Close())
-	holds(p, `all('[data-level=warning].cause li').length === 50 && document.body.innerText.split('no answer from').length === 2`)
+	holds(p, `all('[data-level=warning].cause li').length === 50 && document.body.innerText.split('no response from').length === 2`)
 	pictures(p, "host-one-cause", 5*time.Second)
 }

@@ -124,7 +124,7 @@ func TestPageShowsOnlyWhatItKnows(t *testing.T) {
 	}))
 	t.Cleanup(server.Close)
 	p := browser.Open(t, server.URL, browser.Window{})
-	for _, text := range []string{"500 answered here", "Latency4 ms", "25 GB25%"} {
+	for _, text := range []string{"500 served here", "Latency4 ms", "25 GB25%"} {
 		shows(p, "member-1", text)
 	}
 	shows(p, "about", "The archive is up to date.")
@@ -165,7 +165,7 @@ func TestPageOfHost(t *testing.T) {
 
 	p := openPage(t, c.handler, browser.Window{})
 	require.Equal(t, "group-77", p.See("document.querySelector('#groups li').id"))
-	shows(p, "summary", "1 critical; the weakest tolerates no further failure")
+	shows(p, "summary", "1 critical; the weakest group tolerates no further failure")
 	p.Screenshot("host")
 	p.Click("next")
 	shows(p, "range", "101 to ")

@@ -28,7 +28,7 @@ func (h *handler) postShell(w http.ResponseWriter, r *http.Request) error {
 	case h.scripts <- struct{}{}:
 		defer func() { <-h.scripts }()
 	default:
-		return errorf(CodeUnavailable, "this member is at its limit of %d concurrent SQL scripts: try again later, or on another member", mostScripts)
+		return errorf(CodeUnavailable, "this member is running %d scripts already, which is the limit: try again later, or on another member", mostScripts)
 	}
 	script, err := io.ReadAll(io.LimitReader(steadyReader{r.Body, liftDeadlines(w)}, largestScript+1))
 	switch {

@@ -76,7 +76,7 @@ func (v *view) withSplit(s Status) Status {
 
 // whySilent explains why a member does not answer.
 func whySilent(m replica.MemberStatus) string {
-	return cmp.Or(m.LastError, "the member is not responding, although no connection has failed: "+
+	return cmp.Or(m.LastError, "the member does not answer, although no connection has failed: "+
 		"its process may be hung or not running this group, or the network may drop packets")
 }
 
@@ -332,7 +332,7 @@ func (v *view) remedies() advice.Remedies {
 	}
 	newest := slices.MaxFunc(v.reports, replica.Status.CompareLog)
 	r.Recover = fmt.Sprintf("If the unreachable members are running, check their status: they may be operating without this member. "+
-		"If no majority can come back, because disks are permanently lost or hold outdated data, stop all members, and run "+
+		"If no majority can come back, because disks are permanently lost or hold older copies of the data, stop all members, and run "+
 		"“raftctl recover” on the directory with the newest log; of the reachable members, %s has it. "+
 		"The latest commands may then be lost.", v.members.name(newest.ID))
 	return r
@@ -348,7 +348,7 @@ func adviceOn(m Member, undecided bool) string {
 	case m.State == StateWaiting:
 		return "has not joined the cluster yet: " + m.Problem
 	case m.State == StateSilent && (m.Role == RoleJoining || m.Role == RoleNonVoter) && phrase.OlderCopy.In(m.Problem):
-		return "stopped because its data directory is an outdated copy. Put the newer directory back, or remove the member. " +
+		return "stopped because its data directory is an older copy. Put the newer directory back, or remove the member. " +
 			"It is not needed for a majority."
 	case m.State == StateSilent && m.Role == RoleJoining:
 		return fmt.Sprintf("is being added, but is not responding. Start it with the id %d and Config.Join, or remove it.", m.ID)

@@ -40,7 +40,7 @@ func TestStatusOnFollower(t *testing.T) {
 			require.Equal(c.t, admin.CodeDiverged, e.Code)
 			require.Contains(c.t, e.Message, c.Address(3))
 			c.on(3).await("ready", http.StatusServiceUnavailable, "another state")
-		}, admin.Critical, 1, admin.StateDiverged, "the states differ", "another state", "replace the member"},
+		}, admin.Critical, 1, admin.StateDiverged, "the states differ", "state differed", "replace the member"},
 		{"lagging", func(c cluster) {
 			slow := c.machine(3)
 			slow.delay.Store(int64(50 * time.Millisecond))
@@ -95,7 +95,7 @@ func TestProbesDuringFoundingAndFailures(t *testing.T) {
 		require.Equal(t, http.StatusOK, first.get("health").Code, "a restart would not help")
 		require.NoError(t, c.Stop(1))
 		first.await("health", http.StatusServiceUnavailable, "closed")
-		require.Equal(t, "This member has ended", first.status().Summary)
+		require.Equal(t, "This member has stopped", first.status().Summary)
 	})
 }
 
@@ -131,7 +131,7 @@ func TestHostShowsTroubleFirstAndIsReplaced(t *testing.T) {
 		c.await("ready", http.StatusServiceUnavailable, "no group of this host has a leader")
 		startHost(t, network, 2, groups)
 		startHost(t, network, 3, groups)
-		c.await("status", http.StatusOK, "20 groups, none in trouble; the weakest tolerates 1 failure")
+		c.await("status", http.StatusOK, "20 groups, none in trouble; the weakest group tolerates 1 failure")
 		c.await("ready", http.StatusOK, "ok")
 		time.Sleep(10 * time.Second)
 		resting := host.Metrics().Resting
@@ -142,7 +142,7 @@ func TestHostShowsTroubleFirstAndIsReplaced(t *testing.T) {
 		require.NoError(t, memberOf(host, 13).Close())
 		network.Kill(3)
 		c.await("status", http.StatusOK, "Start host "+network.Address(3))
-		c.await("status", http.StatusOK, "20 groups, 1 critical, 19 with warnings; the weakest tolerates no further failure")
+		c.await("status", http.StatusOK, "20 groups, 1 critical, 19 with warnings; the weakest group tolerates no further failure")
 		all := decode[admin.Groups](t, c.get("groups?limit=2"), http.StatusOK)
 		require.Equal(t, "13 critical, 1 warning", fmt.Sprint(all.Groups[0].Group, " ", all.Groups[0].Level, ", ", all.Groups[1].Group, " ", all.Groups[1].Level))
 		require.Equal(t, admin.StateSilent, memberAt(t, all.Status, network.Address(3)).State)

@@ -121,7 +121,7 @@ func (h *handler) hostMustStay(ctx context.Context) string {
 }
 
 func neededBy(groups []replica.GroupStatus) string {
-	return nameGroups("this host is needed for a majority in ", groups, func(g replica.GroupStatus) string {
+	return nameGroups("this host cannot stop safely, because it is needed in ", groups, func(g replica.GroupStatus) string {
 		if isLeftOver(g) {
 			return ""
 		}

@@ -140,7 +140,7 @@ func ForHosts(name string, hosts []string) *x509.Certificate {
 // for the duration life, or until the CA expires if that is earlier. Issue fails if the CA has already expired.
 func (a *Authority) Issue(certFile, keyFile string, template *x509.Certificate, life time.Duration) error {
 	if time.Now().After(a.cert.NotAfter) {
-		return fmt.Errorf("the CA expired on %s: replace it first, for example with \"raftctl certs rotate\"", a.cert.NotAfter.Format(time.DateOnly))
+		return fmt.Errorf("the certificate authority has expired (on %s): replace it first, for example with \"raftctl certs rotate\"", a.cert.NotAfter.Format(time.DateOnly))
 	}
 	cert, key, err := sign(template, earlier(time.Now().Add(life), a.cert.NotAfter), a.cert, a.key)
 	if err != nil {

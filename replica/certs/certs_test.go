@@ -155,8 +155,8 @@ func TestLoadReadsFilesAsSaved(t *testing.T) {
 		{"UTF-16", all, func(s string) string { return "\xff\xfe" + strings.Join(strings.Split(s, ""), "\x00") + "\x00" }, ""},
 		{"indented, below a remark", all, func(s string) string { return "renewed in May\n  " + strings.ReplaceAll(s, "\n", "\n  ") }, ""},
 		{"no last line end", all, strings.TrimSpace, ""},
-		{"cut short", all[:1], func(s string) string { return s[:len(s)/2] }, "tls.crt: the file is damaged"},
-		{"on one line", all[2:], func(s string) string { return strings.ReplaceAll(s, "\n", " ") }, "ca.crt: the file is damaged"},
+		{"cut short", all[:1], func(s string) string { return s[:len(s)/2] }, "tls.crt: the file is corrupt"},
+		{"on one line", all[2:], func(s string) string { return strings.ReplaceAll(s, "\n", " ") }, "ca.crt: the file is corrupt"},
 		{"DER", all[:1], func(s string) string { b, _ := pem.Decode([]byte(s)); return string(b.Bytes) }, "binary form"},
 		{"another key", all[1:2], from(stranger.Key), "private key does not match"},
 		{"another authority", all[2:], from(stranger.CA), "has signed"},
@@ -195,7 +195,7 @@ func TestLoadRefusesWrongFiles(t *testing.T) {
 	home := t.TempDir()
 	a := must(authorityIn(home))
 	_, err := certs.Load(home)
-	require.ErrorContains(t, err, "as in certs/members")
+	require.ErrorContains(t, err, "writes to certs/members")
 
 	dir := issue(t, a, t.TempDir(), -time.Minute)
 	must(certs.Load(dir)) // an expired certificate can be renewed while the member runs

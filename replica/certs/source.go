@@ -189,7 +189,7 @@ func whyInvalid(p *credentials, now time.Time) string {
 	if now.Before(p.begins) {
 		return "is not valid before " + p.begins.Format(time.RFC3339) + ": check the system clock"
 	}
-	return "expired (or its CA did) on " + p.ends.Format(time.RFC3339)
+	return "has expired, or its CA has: it was valid until " + p.ends.Format(time.RFC3339)
 }
 
 // Leaf returns the current certificate.

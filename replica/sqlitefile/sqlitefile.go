@@ -131,7 +131,7 @@ func sizeOf(header []byte) (int64, error) {
 	}
 	countIsValid := pages != 0 && bytes.Equal(header[atCounter:][:4], header[atValidFor:][:4])
 	if page < minPage || !countIsValid {
-		return 0, errors.New("the database header is corrupt, or was written by SQLite older than 3.7: make a copy with VACUUM INTO")
+		return 0, errors.New("the header of the database is corrupt, or was written by SQLite older than 3.7: make a copy with VACUUM INTO")
 	}
 	return page * pages, nil
 }

@@ -62,9 +62,9 @@ func TestMalformedDatabaseIsRefused(t *testing.T) {
 	pages, backup := twoPages(t)
 	for want, input := range map[string][]byte{
 		"is empty":               nil,
-		"not a database of":      slices.Concat([]byte("x"), pages[1:]),
+		"not a database in":      slices.Concat([]byte("x"), pages[1:]),
 		"ends after 1000":        pages[:1000],
-		"its end is overwritten": slices.Concat(pages, make([]byte, len(backup)-len(pages))),
+		"trailer is overwritten": slices.Concat(pages, make([]byte, len(backup)-len(pages))),
 		"header of the database": slices.Concat(pages[:atPageSize], []byte{1}, pages[atPageSize+1:]),
 	} {
 		_, err := Copy(io.Discard, bytes.NewReader(input))

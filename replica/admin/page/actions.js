@@ -61,7 +61,7 @@ function howToStart() {
 }
 
 function add() {
-  askFirst({heading: 'Add a member', text: `${howToStart()} It becomes a full member once it has caught up.`, button: 'Add', newcomer: true},
+  askFirst({heading: 'Add a member', text: `${howToStart()} It is fully added once it has caught up.`, button: 'Add', newcomer: true},
     (change) => post(`Adding ${change.address}`, 'add', change));
 }
 

@@ -88,7 +88,7 @@ function showFailure(e) {
   const code = e.cause?.code; // set if the handler has refused
   if (code === 'token') showVerdict('locked', 'This page needs the admin token');
   else if (code) showVerdict('refused', e.message);
-  else showVerdict('lost', `The member that serves this page is not responding: ${e.message}`);
+  else showVerdict('lost', `The member that serves this page does not answer: ${e.message}`);
   showAdvice(code ? [] : [`Open the page of another member: the cluster may still work. Then check this member, and your connection to it. ${age()}`]);
   $('tools').hidden = true;
   showLock(code === 'token' ? e.cause : null);
