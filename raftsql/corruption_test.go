@@ -87,7 +87,7 @@ func (c *ruin) followAdvice() wayOut {
 		return byItself
 	}
 	if len(running) == 1 {
-		require.Contains(c.t, advice, "If no majority is left, keep all directories, and use Recover")
+		require.Contains(c.t, advice, "If no majority is left, keep all data directories, and use Recover")
 		if _, err := replica.Recover(c.Dir(running[0])); err != nil {
 			advice = err.Error()
 		} else if advice, _, served = c.operate(running[0]); served {

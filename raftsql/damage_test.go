@@ -87,7 +87,7 @@ func TestDamagedMemberChangesNothing(t *testing.T) {
 		err := try(soon(t), pool, "INSERT INTO t SELECT a FROM t")
 		require.ErrorIs(t, err, raft.ErrDataLoss)
 		require.ErrorIs(t, err, replica.ErrNoEffect)
-		assert.Contains(t, c.DB(3).Member().Status().Unready, "damaged")
+		assert.Contains(t, c.DB(3).Member().Status().Unready, "corrupt")
 		assert.Equal(t, "RIGHT", query(t, pool, "DELETE FROM t RETURNING a"), "a later call waits for the repair")
 	})
 }
@@ -202,7 +202,7 @@ func TestDamagedMemberResumesWithTheDiscardedChanges(t *testing.T) {
 		for i := range 3 {
 			run(t, c.DB(1).SQL(), "INSERT INTO t VALUES (?)", i)
 			time.Sleep(4 * time.Second)
-			require.Contains(t, c.DB(3).Member().Status().Unready, "damaged")
+			require.Contains(t, c.DB(3).Member().Status().Unready, "corrupt")
 		}
 		require.NoError(t, spoil("blocks-1", "WRONG", "RIGHT")(c.Dir(3)))
 		require.Equal(t, "RIGHT 0 1 2", query(t, c.DB(3).SQL(), "SELECT a FROM t"))

@@ -93,13 +93,13 @@ func TestRestoreRefusesBadInput(t *testing.T) {
 			if at > 300 && at < len(good)-20 {
 				at = min(at+8191, len(good)-20)
 			}
-			refuses(bytes.NewReader(good[:at]), Counters{}, "the backup is damaged")
+			refuses(bytes.NewReader(good[:at]), Counters{}, "the backup is corrupt")
 			flipped := bytes.Clone(good)
 			flipped[at] ^= 4
-			refuses(bytes.NewReader(flipped), Counters{}, "the backup is damaged")
+			refuses(bytes.NewReader(flipped), Counters{}, "the backup is corrupt")
 		}
 		refuses(bytes.NewReader(slices.Concat(good, good)), Counters{}, "further bytes follow")
-		refuses(strings.NewReader("\x1f\x8b packed"), Counters{}, "this is no backup")
+		refuses(strings.NewReader("\x1f\x8b packed"), Counters{}, "the input is not a backup")
 		refuses(bytes.NewReader(backupOf(t, rafttest.NewCluster(t, 1, newJournal).Member(1))[:]), nil, "scratch is nil")
 		refuses(io.MultiReader(bytes.NewReader(bareState(1)), iotest.ErrReader(errors.New("link down"))), Counters{}, "link down")
 		var own Counters

@@ -87,7 +87,7 @@ func TestReplaceByAddressWaitsForTheNewMember(t *testing.T) {
 		err = replace(50 * tick)
 		require.ErrorIs(t, err, replica.ErrNoEffect)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
-		require.ErrorContains(t, err, "no host at "+c.Address(3)+" has named its id")
+		require.ErrorContains(t, err, "no host at "+c.Address(3)+" has responded with its member id")
 
 		c.Start(3, drawsAndJoins)
 		require.NoError(t, replace(time.Minute))
@@ -141,7 +141,7 @@ func TestAddByAddressTrustsNoName(t *testing.T) {
 		err := c.Member(1).Add(within(t, 30*tick), 0, "member-2")
 		require.ErrorIs(t, err, replica.ErrNoEffect)
 		require.NotErrorIs(t, err, context.DeadlineExceeded)
-		require.ErrorContains(t, err, "member-2 leads to a host with the address member-3")
+		require.ErrorContains(t, err, "member-2 leads to a host whose own address is member-3")
 
 		time.AfterFunc(10*tick, func() { stale.Store(false) })
 		require.NoError(t, c.Member(1).Add(within(t, time.Minute), 0, "member-2"))

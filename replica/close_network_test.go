@@ -81,7 +81,7 @@ func TestCloseEndsAlthoughTheNetworkDoesNot(t *testing.T) {
 			c.stop(3)
 			assert.Less(t, time.Since(began), 4*time.Second)
 			if tt.warns == "" {
-				assert.NotContains(t, log.String(), "without waiting")
+				assert.NotContains(t, log.String(), "shutdown timed out waiting")
 			} else {
 				assert.Contains(t, log.String(), "["+tt.warns+"]")
 			}

@@ -26,7 +26,7 @@ func TestConfigNamesHowToWriteAnAddress(t *testing.T) {
 		"127.0.0.1:99999":         "choose a number from 1 to 65535",
 		"127.0.0.1:1,127.0.0.1:2": "is a list",
 		"0.0.0.0:7001":            "To listen on all interfaces, set Listen",
-		":7001":                   "names no host",
+		":7001":                   "does not specify a host",
 	} {
 		t.Run(address, func(t *testing.T) {
 			_, err := replica.Open(t.Context(), replica.Config{ID: 1, Dir: t.TempDir(), Members: map[uint64]string{1: address}}, Counters{})
@@ -45,7 +45,7 @@ func TestConfigThatIsClearIsAccepted(t *testing.T) {
 		"spaces":   {change: at(" 127.0.0.1:0\n"), logged: "127.0.0.1:0"},
 		"capitals": {change: at("LOCALHOST:0"), logged: "LOCALHOST:0"},
 		"a tilde":  {change: func(cfg *replica.Config) { cfg.Dir = "~/data" }, warning: "only a shell expands"},
-		"no host": {warning: "names no host", change: func(cfg *replica.Config) {
+		"no host": {warning: "does not specify a host", change: func(cfg *replica.Config) {
 			cfg.Members[1], cfg.Listen, cfg.Plaintext, cfg.Join = "0.0.0.0:7001", "127.0.0.1:0", true, true
 		}},
 	} {
@@ -76,14 +76,14 @@ func TestConfigNamesWhyOpenFails(t *testing.T) {
 		require.NoError(t, os.WriteFile(path, []byte("text"), 0o644))
 	}
 	for want, prepare := range map[string]func(*testing.T, *replica.Config){
-		"is a file, not a directory":     func(t *testing.T, cfg *replica.Config) { write(t, cfg.Dir) },
-		"holds files of another program": func(t *testing.T, cfg *replica.Config) { write(t, filepath.Join(cfg.Dir, "log", "app.log")) },
+		"is a file, not a directory":            func(t *testing.T, cfg *replica.Config) { write(t, cfg.Dir) },
+		"contains files of another application": func(t *testing.T, cfg *replica.Config) { write(t, filepath.Join(cfg.Dir, "log", "app.log")) },
 		"which does not exist: create or mount that": func(t *testing.T, cfg *replica.Config) {
 			if err := os.Symlink(cfg.Dir+"-unmounted", cfg.Dir); err != nil {
 				t.Skip(err)
 			}
 		},
-		"each member needs its own ID and address": func(t *testing.T, cfg *replica.Config) {
+		"each member has its own ID and address": func(t *testing.T, cfg *replica.Config) {
 			l, err := net.Listen("tcp", "127.0.0.1:0")
 			require.NoError(t, err)
 			t.Cleanup(func() { _ = l.Close() })
@@ -108,19 +108,19 @@ func TestConfigMistakeAmongFoundersIsNamed(t *testing.T) {
 	}{
 		"swapped addresses": {
 			change: func(cfg *replica.Config) { cfg.Members[1], cfg.Members[2] = cfg.Members[2], cfg.Members[1] },
-			first:  "no answer from member 3", itself: "it is for member 1, this is 2: .* which address belongs to which id",
+			first:  "no response from member 3", itself: "it is for member 1, but the connection reached member 2: .* which address belongs to which id",
 		},
 		"a wrong address for another": {
 			change: func(cfg *replica.Config) { cfg.Members[1] = nowhere },
-			first:  "no answer from member 3", itself: "other Members in its Config.* letter for letter",
+			first:  "no response from member 3", itself: "different Members in its Config.* exactly the same",
 		},
 		"it listens elsewhere": {
 			change: func(*replica.Config) {}, listens: "elsewhere",
-			first: "yet that member runs.* its Listen", itself: "they do not reach it at member-3: check that address, Listen",
+			first: "that member is running.* its Config.Listen", itself: "they cannot connect back to it at member-3: check that address, Listen",
 		},
 		"the id of another": {
 			change: func(cfg *replica.Config) { cfg.ID = 2 },
-			first:  "it is for member 3, this is 2: give each member its own ID", itself: "its own ID|ID of its own",
+			first:  "it is for member 3, but the connection reached member 2: give each member its own ID", itself: "its own ID|ID of its own",
 		},
 	} {
 		runInBubble(t, name, func(t *testing.T) {

@@ -20,16 +20,16 @@ func TestConfigIsValidated(t *testing.T) {
 	}{
 		"no id":                     {func(c *replica.Config) { c.ID = 0 }, "ID: 0"},
 		"no directory":              {func(c *replica.Config) { c.Dir = "" }, "Dir"},
-		"not a member":              {func(c *replica.Config) { c.ID = 2 }, "member 2, which is this one, has no address"},
+		"not a member":              {func(c *replica.Config) { c.ID = 2 }, "member 2 (this member) has no address"},
 		"no port":                   {func(c *replica.Config) { c.Members = map[uint64]string{1: "localhost"} }, "missing port"},
-		"other hosts":               {func(c *replica.Config) { c.Members[2] = "192.0.2.1:7000" }, "no loopback address"},
+		"other hosts":               {func(c *replica.Config) { c.Members[2] = "192.0.2.1:7000" }, "not a loopback address"},
 		"one address twice":         {func(c *replica.Config) { c.Members[1], c.Members[2] = "127.0.0.1:7", "127.0.0.1:7" }, "members 1 and 2 have the same address, 127.0.0.1:7"},
-		"port 0 of several":         {func(c *replica.Config) { c.Members[2] = "127.0.0.1:8" }, "member 1: the others cannot reach it at 127.0.0.1:0: choose a port"},
-		"all interfaces":            {func(c *replica.Config) { c.Listen = ":0" }, "no loopback address"},
+		"port 0 of several":         {func(c *replica.Config) { c.Members[2] = "127.0.0.1:8" }, "member 1: other members cannot reach it at 127.0.0.1:0: choose a port"},
+		"all interfaces":            {func(c *replica.Config) { c.Listen = ":0" }, "not a loopback address"},
 		"unverified clients":        {func(c *replica.Config) { c.TLS = &tls.Config{} }, "anybody could connect"},
 		"authorities of the system": {func(c *replica.Config) { c.TLS = &tls.Config{ClientAuth: tls.RequireAndVerifyClientCert} }, "without ClientCAs"},
 		"any certificate":           {func(c *replica.Config) { c.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert} }, "anybody could connect"},
-		"VerifyMember without TLS":  {func(c *replica.Config) { c.VerifyMember = func(uint64, *x509.Certificate) error { return nil } }, "it needs TLS"},
+		"VerifyMember without TLS":  {func(c *replica.Config) { c.VerifyMember = func(uint64, *x509.Certificate) error { return nil } }, "requires TLS"},
 		"port 0 with Join":          {func(c *replica.Config) { c.Join = true }, "choose a port"},
 		"a negative interval":       {func(c *replica.Config) { c.SnapshotBytes = -1 }, "negative"},
 		"a tiny tick":               {func(c *replica.Config) { c.Tick = 1 }, "less than a millisecond"},
@@ -69,13 +69,13 @@ func TestMembershipNeedsUsableAddresses(t *testing.T) {
 			require.ErrorContains(t, err, want, name)
 		}
 	}
-	require.ErrorContains(t, m.Move(ctx, 0, s.address(1)), "0 is the id of no member")
+	require.ErrorContains(t, m.Move(ctx, 0, s.address(1)), "0 is not a valid member id")
 	require.ErrorContains(t, m.Replace(ctx, 1, 1, "127.0.0.1:1"), "cannot replace itself")
 	require.ErrorContains(t, m.Add(ctx, 2, s.address(1)), "another member has this address; Replace puts the new member in its place")
 	require.ErrorContains(t, m.Remove(ctx, 1), "this is the last voter of the cluster")
 	unused := ports.Reserve(t)
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		assert.ErrorContains(c, m.Add(within(t, time.Second), 2, unused), "nothing answers there")
+		assert.ErrorContains(c, m.Add(within(t, time.Second), 2, unused), "nothing answers at that address")
 	}, time.Minute, tick)
 }
 

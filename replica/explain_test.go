@@ -31,8 +31,8 @@ func TestCallTimeoutNamesReason(t *testing.T) {
 				assert.Regexp(soon, want, err)
 			}, 20*time.Second, time.Millisecond)
 		}
-		want := `context deadline exceeded: no leader for \d+\S*s, members \[2 3\] are not heard, member 2 cannot be reached \(.*refused.*\), member 3 cannot be reached \(.*refused.*\)$`
-		reason("^replica: the command has no effect: "+want, func(ctx context.Context) error {
+		want := `context deadline exceeded: no leader for \d+\S*s, no recent contact with members \[2 3\], member 2 cannot be reached \(.*refused.*\), member 3 cannot be reached \(.*refused.*\)$`
+		reason("^replica: the command was not applied: "+want, func(ctx context.Context) error {
 			_, err := c.Member(1).Do(ctx, Add{"visits", 1})
 			assert.True(t, errors.Is(err, replica.ErrNoEffect) || errors.Is(err, replica.ErrUnknownOutcome), "%v", err)
 			return err
@@ -57,8 +57,8 @@ func TestCallTimeoutNamesMissingMembers(t *testing.T) {
 				cfg.Members[3] = nowhere
 			}
 		})
-		fails(t, c.Member(1), "member 2 has other Members in its Config")
-		fails(t, c.Member(2), "member 1 has other Members in its Config")
+		fails(t, c.Member(1), "member 2 has different Members in its Config")
+		fails(t, c.Member(2), "member 1 has different Members in its Config")
 	})
 	runInBubble(t, "not added", func(t *testing.T) {
 		c := newCluster(t, 1)
@@ -70,7 +70,7 @@ func TestCallTimeoutNamesMissingMembers(t *testing.T) {
 		c := newCluster(t, 1)
 		require.Error(t, c.Member(1).Add(within(t, 500*time.Millisecond), 2, nowhere))
 		address := c.join(2)
-		fails(t, c.Member(2), "added with another address than "+address+": correct it with Move")
+		fails(t, c.Member(2), "added with an address other than "+address+": correct it with Move")
 		require.NoError(t, c.Member(1).Move(within(t, 20*time.Second), 2, address))
 		c.add(2, 1)
 	})
@@ -88,7 +88,7 @@ func TestCallTimeoutNamesMove(t *testing.T) {
 		c.add(2, 1)
 		c.stop(2)
 		c.Start(2, at(moved))
-		want := fmt.Sprintf("the others know this member at %s, and its Members name %s: if it has moved, call Move on another member",
+		want := fmt.Sprintf("the other members know this member at %s, but its Config.Members lists %s: if it has moved, call Move on another member",
 			c.Address(2), moved)
 		require.EventuallyWithT(t, func(t *assert.CollectT) {
 			ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
@@ -115,11 +115,11 @@ func TestLogNamesMembersThatAreNotInTheCluster(t *testing.T) {
 			require.EventuallyWithT(t, func(t *assert.CollectT) { assert.Regexp(t, want, log.String()) }, 20*time.Second, 10*time.Millisecond)
 		}
 		address := c.join(2)
-		logs(`cannot take part yet" member=2 why="this member has not been added .* call Add .* with the address ` + address + `\. The cluster began with members \[1\]"`)
-		assert.NotContains(t, log.String(), "names members that the cluster does not have")
+		logs(`cannot take part in the cluster yet" member=2 why="this member has not been added .* call Add .* with the address ` + address + `\. The cluster was bootstrapped with members \[1\]"`)
+		assert.NotContains(t, log.String(), "lists members that are not in the cluster")
 		c.stop(1)
 		c.Start(1, func(cfg *replica.Config) { cfg.Members[2] = address })
-		logs(`names members that the cluster does not have.* member=1 unknown=\[2\] members=\[1\]`)
+		logs(`lists members that are not in the cluster.* member=1 unknown=\[2\] members=\[1\]`)
 		require.NoError(t, c.Member(1).Add(within(t, 20*time.Second), 2, address))
 		c.add(2, 2)
 	})

@@ -62,7 +62,7 @@ func TestFoundingNeedsEveryFounder(t *testing.T) {
 		for id := range uint64(4) {
 			c.Start(id + 1)
 		}
-		c.waitsFor(1, "no answer from member 5 at "+c.Address(5))
+		c.waitsFor(1, "no response from member 5 at "+c.Address(5))
 		c.Start(5)
 		c.add(1, 1)
 		assert.NotEqual(t, c.requireOneID(), newCluster(t, 5).requireOneID())
@@ -79,7 +79,7 @@ func TestFoundingIsLeftToNoJoiners(t *testing.T) {
 		for id := uint64(2); id <= 5; id++ {
 			c.Start(id)
 		}
-		c.waitsFor(2, "no answer from member 1")
+		c.waitsFor(2, "no response from member 1")
 		c.Start(1)
 		c.waitsFor(2, "has not been added")
 		for id := uint64(2); id <= 5; id++ {
@@ -99,8 +99,8 @@ func TestFoundingAfterLeftoverDirectoryIsWiped(t *testing.T) {
 		for id := range uint64(3) {
 			c.Start(id + 1)
 		}
-		c.waitsFor(2, "The cluster began with members [1]")
-		c.waitsFor(3, "The cluster began with members [1]")
+		c.waitsFor(2, "The cluster was bootstrapped with members [1]")
+		c.waitsFor(3, "The cluster was bootstrapped with members [1]")
 		c.stop(1)
 		c.Wipe(1)
 		c.Start(1)
@@ -118,7 +118,7 @@ func TestFoundingAtAddressThatAnotherClusterDials(t *testing.T) {
 		old.stop(1)
 		c := planCluster(t, 3, joined)
 		c.Start(1)
-		c.waitsFor(1, "if this member has lost its disk, replace it, and start no other founders")
+		c.waitsFor(1, "if this member has lost its disk, replace it, and do not start the other initial members")
 		c.Start(2)
 		c.Start(3)
 		c.add(1, 1)
@@ -267,7 +267,7 @@ func TestMembershipAddAtAddressThatAnotherClusterDials(t *testing.T) {
 		c.Start(1, joins)
 		c.Start(2, onlyItself)
 		startOld()
-		c.waitsFor(1, "knows member 1 by the data of another directory")
+		c.waitsFor(1, "has member 1 registered with a different data directory")
 		require.NoError(t, c.Member(2).Add(within(t, 30*time.Second), 1, c.Address(1)))
 		c.add(1, 1)
 	})
@@ -296,7 +296,7 @@ func TestLoneFounderIsRefusedOnlyWhileItMayBeLost(t *testing.T) {
 			h := newHosts(t, 3, log.collects, joined)
 			tt.before(h)
 			startOld()
-			log.await(t, "another directory")
+			log.await(t, "a different data directory")
 			if h.members[1][7] == nil {
 				h.start(7, 1)
 			}

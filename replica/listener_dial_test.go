@@ -164,7 +164,7 @@ func TestDialExplainsWhyAddTimesOut(t *testing.T) {
 		defer cancel()
 		err := c.Member(1).Add(ctx, 2, "node two")
 		require.ErrorIs(t, err, replica.ErrUnknownOutcome)
-		assert.ErrorContains(t, err, "nothing answers there (the mesh has no such node)")
+		assert.ErrorContains(t, err, "nothing answers at that address (the mesh has no such node)")
 		for address := range dialed.Range {
 			assert.Equal(t, "node two", address)
 		}

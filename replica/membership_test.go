@@ -26,7 +26,7 @@ func TestMembershipRefusesMemberWithoutItsData(t *testing.T) {
 		_, err := c.Member(3).Do(within(t, 10*time.Second), Add{"visits", 1})
 		require.ErrorIs(t, err, replica.ErrNoEffect)
 		require.ErrorIs(t, err, replica.ErrIdentity)
-		require.ErrorContains(t, err, "if that was only moved, move it back; otherwise replace this member")
+		require.ErrorContains(t, err, "if the original directory was only moved, move it back; otherwise replace this member")
 		require.ErrorIs(t, c.ended(3), replica.ErrIdentity)
 	})
 }

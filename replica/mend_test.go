@@ -211,7 +211,7 @@ func TestMendAfterEachKindOfDamage(t *testing.T) {
 			c.report(1, 2)
 			c.restart(1, func() { spoilSnapshots(c.t, c.Network, 1, 0) })
 			c.restart(2, func() { spoilSnapshots(c.t, c.Network, 2, 0) })
-			c.unready(1, "no member .* does not answer")
+			c.unready(1, "no member .* does not respond")
 			c.Start(3)
 		},
 		"leader that waits": func(c *rotCluster) {
@@ -273,11 +273,11 @@ func TestMendWaitsAndSaysWhyIfAllAreDamaged(t *testing.T) {
 		synctest.Wait()
 		c.Crash(1)
 		m := c.Start(1)
-		c.unready(1, "a block is rotten.*no member.*damaged too.*delete .*replica.damaged-0")
+		c.unready(1, "a block is rotten.*no member.*also has a corrupt state.*delete .*replica.damaged-0")
 		time.Sleep(time.Second)
 		require.Zero(t, m.Status().Leader)
 		require.Equal(t, "its state is damaged", m.Status().Members[1].Trouble)
-		require.ErrorContains(t, m.ReadLocal(within(t, time.Second), func(*rotting) { t.Error("the damaged state was read") }), "damaged")
+		require.ErrorContains(t, m.ReadLocal(within(t, time.Second), func(*rotting) { t.Error("the damaged state was read") }), "corrupt")
 		_, err := m.Do(within(t, time.Second), nil)
 		require.ErrorIs(t, err, replica.ErrNoEffect)
 		for _, err := range []error{m.Backup(t.Context(), io.Discard), m.Verify(t.Context()), m.Snapshot(t.Context())} {
@@ -416,7 +416,7 @@ func TestMendThatFailsPausesAndLimitsTheLog(t *testing.T) {
 		c.report(3)
 		time.Sleep(8 * time.Second)
 		bad.with(func() { assert.Less(t, bad.restores, 8) })
-		require.Contains(t, statusOf(c.Member(2)).MustStay, "damaged")
+		require.Contains(t, statusOf(c.Member(2)).MustStay, "corrupt")
 		require.ErrorIs(t, c.Member(1).Remove(within(t, time.Second), 2), replica.ErrNoEffect)
 		c.restart(2, func() { c.write(1, 1) })
 		for range 20 {

@@ -157,7 +157,7 @@ func TestMoveIsNotAdvisedToARunningCopy(t *testing.T) {
 			}, at(c.Address(9))))
 
 			err = twin.Read(within(t, 3*time.Second), func(Counters) {})
-			require.ErrorContains(t, err, "two processes run as member 3, with copies of one directory: keep the one at member-3")
+			require.ErrorContains(t, err, "two processes run as member 3, with copies of the same data directory: keep the one at member-3")
 			assert.NotContains(t, err.Error(), "Move")
 			c.add(3, 2)
 			c.stop(3)

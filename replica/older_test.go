@@ -116,7 +116,7 @@ func TestOlderCopyOfADirectoryEnds(t *testing.T) {
 
 			c.stop(test.auditor)
 			c.stop(2)
-			c.requireRefused(test.older, "move its directory aside")
+			c.requireRefused(test.older, "move the member's data directory aside")
 		})
 	}
 }
@@ -140,7 +140,7 @@ func TestOlderCopyEndsAlthoughItHasCaughtUp(t *testing.T) {
 			c.add(2, 2+i)
 		}
 		c.Start(1)
-		require.ErrorContains(t, c.ended(2), "member 1 has heard of later writes")
+		require.ErrorContains(t, c.ended(2), "member 1 has seen it make writes that are missing from this copy")
 		c.add(1, 22)
 	})
 }
@@ -209,7 +209,7 @@ func TestOlderCopyIsReplacedOrRecovered(t *testing.T) {
 		c.stop(1)
 		c.stop(2)
 		c.Start(3)
-		require.ErrorContains(t, c.ended(3), "member 4 has heard of later writes")
+		require.ErrorContains(t, c.ended(3), "member 4 has seen it make writes that are missing from this copy")
 		c.stop(4)
 		c.requireRefused(3, "older copy")
 		_, err := replica.Recover(c.Dir(3))

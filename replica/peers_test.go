@@ -202,7 +202,7 @@ func TestPeersLoseTwoDisksAtOnce(t *testing.T) {
 			require.NoError(t, c.Member(survivor).Read(within(t, time.Minute), func(Counters) {})) // now it has each answered write
 			lost := slices.DeleteFunc(servers(3), func(server uint64) bool { return server == survivor })
 			c.loseDisks(lost...)
-			advice := []string{"no majority", "call Recover", "even if they were answered"}
+			advice := []string{"no majority", "call Recover", "even if they were acknowledged"}
 			for _, server := range lost {
 				c.waits(server, advice...)
 			}
@@ -212,7 +212,7 @@ func TestPeersLoseTwoDisksAtOnce(t *testing.T) {
 			}
 
 			require.NoError(t, c.Stop(survivor))
-			c.waits(lost[0], "no answer from "+c.Address(survivor))
+			c.waits(lost[0], "no response from "+c.Address(survivor))
 			_, err = replica.Recover(c.Dir(survivor))
 			require.NoError(t, err)
 			c.Start(survivor)
@@ -226,7 +226,7 @@ func TestPeersLoseADiskDuringFounding(t *testing.T) {
 		c := planPeers(t, 3)
 		c.Start(1)
 		c.Start(2)
-		c.waits(1, "no answer from member-3", "needs all its Peers")
+		c.waits(1, "no response from member-3", "needs all its Peers")
 		c.loseDisks(2)
 		c.Start(3)
 		c.whole(1, 2, 3)
@@ -310,9 +310,9 @@ func TestPeersThatCannotFound(t *testing.T) {
 		first, second func(*replica.Config)
 		why           string
 	}{
-		"the lists differ":        {second: rafttest.Peers(3), why: "has other Peers in its Config: [member-1 member-2 member-3] instead of [member-1 member-2]"},
+		"the lists differ":        {second: rafttest.Peers(3), why: "has different Peers in its Config: [member-1 member-2 member-3] instead of [member-1 member-2]"},
 		"one is not in its list":  {first: lists("member-2"), why: "the Address member-1 is not in Peers"},
-		"the other one is not":    {second: lists("member-1"), why: "has other Peers"},
+		"the other one is not":    {second: lists("member-1"), why: "has different Peers"},
 		"the other one has an ID": {second: withIDs, why: "the member at member-2 has ID and Members"},
 		"both have Join":          {first: join, second: join, why: "Join is set"},
 	} {
@@ -344,7 +344,7 @@ func TestPeersAddAMemberThatIsInNoList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := planPeers(t, 3)
 		c.Start(4, lists("member-1"))
-		c.waits(4, "the Address member-4 is not in Peers", "no answer from member-1")
+		c.waits(4, "the Address member-4 is not in Peers", "no response from member-1")
 		for _, server := range servers(3) {
 			c.Start(server)
 		}
@@ -361,7 +361,7 @@ func TestPeersReplaceNoMemberThatAnswers(t *testing.T) {
 		add(t, c.Member(3), c.count+1)
 		c.count++
 		c.Start(4, func(cfg *replica.Config) { cfg.Address = "member-3" })
-		c.waits(4, "has the address member-3, and has just been heard", "Move")
+		c.waits(4, "has the address member-3, and was recently active", "Move")
 		require.Len(t, statusOf(c.Member(1)).Members, 3)
 
 		require.NoError(t, c.Member(1).Move(within(t, time.Minute), c.id(3), "elsewhere"))
@@ -479,21 +479,21 @@ func TestPeersNameAnotherSpellingOfAnAddress(t *testing.T) {
 func TestPeersInAWrongConfig(t *testing.T) {
 	const own = "127.0.0.1:7000"
 	for why, cfg := range map[string]replica.Config{
-		"take the place of ID and Members":         {Address: own, Peers: []string{own}, ID: 1},
-		"leave one of these pairs out":             {Peers: []string{own}, Members: map[uint64]string{1: own}},
-		"Address: it is not set":                   {Peers: []string{own}},
-		"Peers: it is empty":                       {Address: own, Peers: []string{" ", ""}},
-		"is a list: give each member an element":   {Address: own, Peers: []string{own + ",127.0.0.1:7001"}},
-		`Peers: "http://127.0.0.1:7001" is a URL`:  {Address: own, Peers: []string{own, "http://127.0.0.1:7001"}},
-		"Peers: missing port":                      {Address: own, Peers: []string{own, "localhost"}},
-		"Peers: app-1:7000 is no loopback":         {Address: own, Peers: []string{own, "app-1:7000"}},
-		"Address: :7000 names no host":             {Address: ":7000", Peers: []string{own}, Plaintext: true},
-		"choose a port":                            {Address: "127.0.0.1:0", Peers: []string{own}},
-		"or set Join, and call Add":                {Address: own},
-		"NonVoter: it needs Address and Peers":     {Address: own, Join: true, NonVoter: true},
-		"call Add with the option NonVoter":        {ID: 1, Members: map[uint64]string{1: own}, NonVoter: true},
-		"Peers lists only this member":             {Address: own, Peers: []string{own, " " + own}, NonVoter: true},
-		"set Address and Peers, or ID and Members": {},
+		"cannot be combined with ID and Members":               {Address: own, Peers: []string{own}, ID: 1},
+		"set only one of the two pairs":                        {Peers: []string{own}, Members: map[uint64]string{1: own}},
+		"Address: not set":                                     {Peers: []string{own}},
+		"Peers: the list is empty":                             {Address: own, Peers: []string{" ", ""}},
+		"is a list: put each address in its own slice element": {Address: own, Peers: []string{own + ",127.0.0.1:7001"}},
+		`Peers: "http://127.0.0.1:7001" is a URL`:              {Address: own, Peers: []string{own, "http://127.0.0.1:7001"}},
+		"Peers: missing port":                                  {Address: own, Peers: []string{own, "localhost"}},
+		"Peers: app-1:7000 is not a loopback":                  {Address: own, Peers: []string{own, "app-1:7000"}},
+		"Address: :7000 does not specify a host":               {Address: ":7000", Peers: []string{own}, Plaintext: true},
+		"choose a port":                                        {Address: "127.0.0.1:0", Peers: []string{own}},
+		"or set Join, and call Add":                            {Address: own},
+		"NonVoter: this setting works only with Open, and requires Address and Peers": {Address: own, Join: true, NonVoter: true},
+		"call Add with the option NonVoter":                                           {ID: 1, Members: map[uint64]string{1: own}, NonVoter: true},
+		"Peers lists only this member":                                                {Address: own, Peers: []string{own, " " + own}, NonVoter: true},
+		"set either Address and Peers, or ID and Members":                             {},
 	} {
 		cfg.Dir = t.TempDir()
 		_, err := replica.Open(t.Context(), cfg, Counters{})

@@ -140,7 +140,7 @@ func TestRecoverBeforeChecksAgainAfterRefusedStart(t *testing.T) {
 		c.Kill(1)
 		require.NoError(t, replica.RecoverBefore(c.Dir(1), m.Seen().Index()))
 		_, err := c.Open(1, func(string) indexOnDisk { return create(t.TempDir()) })
-		require.ErrorContains(t, err, "put the data of the machine back")
+		require.ErrorContains(t, err, "put the state machine's latest data back")
 		_, err = c.Open(1, create)
 		require.ErrorContains(t, err, "RecoverBefore has dropped the commands")
 	})

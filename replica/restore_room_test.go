@@ -103,7 +103,7 @@ func TestOthersGoOnIfTheLeaderCannotStoreARestoredState(t *testing.T) {
 		assert.EqualValues(t, 32<<20, size)
 
 		_, err = c.Member(1).Do(within(t, 10*time.Second), 0)
-		assert.ErrorContains(t, err, "cannot store a restored state")
+		assert.ErrorContains(t, err, "cannot write the restored backup")
 		assert.NotEqualValues(t, 1, c.Leader())
 	})
 }

@@ -154,7 +154,7 @@ func TestCallsEndOnTimeBehindALongRead(t *testing.T) {
 			err := call(within(t, 10*time.Millisecond))
 			assert.Equal(t, 10*time.Millisecond, time.Since(began))
 			assert.ErrorIs(t, err, context.DeadlineExceeded)
-			assert.ErrorContains(t, err, "waits for a function that was given to Read")
+			assert.ErrorContains(t, err, "is waiting for a callback passed to Read")
 		}
 		release()
 		require.NoError(t, m.Read(t.Context(), func(p *padded) { assert.EqualValues(t, 2, p.n) }))

@@ -110,7 +110,7 @@ func TestOperatorCallsGiveUp(t *testing.T) {
 		want  error
 		text  string
 	}{
-		{"full log", (*troubledCluster).fillLog, replica.ErrFull, "room"},
+		{"full log", (*troubledCluster).fillLog, replica.ErrFull, "disk space"},
 		{"no room for a snapshot", func(c *troubledCluster) {
 			c.full.Store(new("snapshots"))
 			c.needSnapshot()
@@ -118,7 +118,7 @@ func TestOperatorCallsGiveUp(t *testing.T) {
 		{"machine waits for room", func(c *troubledCluster) {
 			c.Member(3).ReportFull(func() error { return syscall.ENOSPC })
 			c.stall()
-		}, replica.ErrFull, "room"},
+		}, replica.ErrFull, "disk space"},
 		{"stuck in Apply", (*troubledCluster).stall, context.DeadlineExceeded, "is in Apply"},
 		{"stuck in Restore", func(c *troubledCluster) {
 			c.stalls.Store(true)

@@ -104,8 +104,8 @@ func TestTLSChecksEachConnection(t *testing.T) {
 			})
 			c.Start(1, func(cfg *replica.Config) { tt.change(cfg.TLS) })
 			c.Start(2, func(cfg *replica.Config) { cfg.TLS.Certificates = other.Certificates })
-			c.waitsFor(1, "no answer from member 2")
-			c.waitsFor(2, "no answer from member 1")
+			c.waitsFor(1, "no response from member 2")
+			c.waitsFor(2, "no response from member 1")
 			require.False(t, log.has("msg=connected"))
 			require.Equal(t, tt.unsafe, log.has("GetConfigForClient is not safe"))
 			if !tt.unsafe {
@@ -138,7 +138,7 @@ func TestTLSTiesCertificatesToMembers(t *testing.T) {
 		}
 		c.Start(1)
 		c.Start(2, func(cfg *replica.Config) { cfg.TLS.Certificates = secrets[3].Certificates })
-		c.waitsFor(1, "no answer from member 2")
+		c.waitsFor(1, "no response from member 2")
 		require.Eventually(t, func() bool { return log.has(`why="the certificate is not that of member 2: it is somebody else's"`) }, 20*time.Second, time.Millisecond)
 		require.False(t, log.has("msg=connected"))
 		c.stop(2)

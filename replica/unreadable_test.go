@@ -105,7 +105,7 @@ func TestDiskReadThatFailsIsNoDataLoss(t *testing.T) {
 						var err error
 						met, err = fault.meet(c.Disk(1), first, func() error { return tt.use(t, c) })
 						require.NotErrorIs(t, err, raft.ErrDataLoss, "call %d", first)
-						require.NotRegexp(t, "replace|damaged|lost|empty", fmt.Sprint(err), "call %d", first)
+						require.NotRegexp(t, "replace|damaged|corrupt|lost|empty", fmt.Sprint(err), "call %d", first)
 						require.Equal(t, snapshots, snapshotFiles(t, c))
 						require.NoError(t, open(t, c))
 					})

@@ -236,7 +236,7 @@ func TestCallsAboutTheStateSayWhatTheyWaitFor(t *testing.T) {
 	}{
 		"Snapshot writes": {ailing{writing: 5 * time.Second}, member.Snapshot, "is still being written"},
 		"Snapshot copies": {ailing{copying: 5 * time.Second}, member.Snapshot, "is in Snapshot"},
-		"Verify":          {ailing{writing: 5 * time.Second}, member.Verify, "waits for members [2 3] to read their states"},
+		"Verify":          {ailing{writing: 5 * time.Second}, member.Verify, "is waiting for members [2 3] to compute the checksums of their states"},
 		"Backup":          {ailing{writing: 5 * time.Second}, func(m member, ctx context.Context) error { return m.Backup(ctx, io.Discard) }, "for the state machine"},
 		"Backup's writer": {ailing{}, func(m member, ctx context.Context) error { return m.Backup(ctx, slowDiscard{}) }, "for its writer"},
 	} {
@@ -244,7 +244,7 @@ func TestCallsAboutTheStateSayWhatTheyWaitFor(t *testing.T) {
 			err := tt.call(newAiling(t, 2, tt.machine).Member(2), within(t, time.Second))
 			assert.ErrorIs(t, err, context.DeadlineExceeded)
 			assert.ErrorContains(t, err, tt.want)
-			assert.NotContains(t, fmt.Sprint(err), "leads")
+			assert.NotContains(t, fmt.Sprint(err), "the leader, member")
 			time.Sleep(10 * time.Second) // for the machines
 		})
 	}

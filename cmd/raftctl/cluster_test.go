@@ -131,7 +131,7 @@ func TestMembersAndStatus(t *testing.T) {
 	u.expect(0, "verify", "equal")
 	require.NoError(t, n[4].Read(t.Context(), func(s *sum) { s.N++ })) // a program's mistake
 	u.expect(cli.ExitCritical, "verify", n[4].address)
-	u.expect(0, "status", "other bytes on member "+n[4].address, "Digester")
+	u.expect(0, "status", "snapshot bytes differed on member "+n[4].address, "Digester")
 }
 
 func TestMembersNeedNoID(t *testing.T) {
@@ -212,7 +212,7 @@ func TestBackupAndRestore(t *testing.T) {
 	save(t, "short", whole[:len(whole)-1])
 	save(t, "changed", strings.Replace(whole, `"N":7`, `"N":9`, 1))
 	save(t, "bare", `{"N":3}`)
-	for file, says := range map[string]string{"short": "damaged", "changed": "damaged", "bare": "not a backup", "missing": "no such file"} {
+	for file, says := range map[string]string{"short": "corrupt", "changed": "corrupt", "bare": "not a backup", "missing": "no such file"} {
 		u.expect(cli.ExitFailed, "backup --check "+file, says)
 		u.expect(cli.ExitFailed, "restore --yes "+file, says)
 	}
@@ -236,7 +236,7 @@ func TestBackupAndRestore(t *testing.T) {
 		}
 	}))
 	require.NoError(t, os.Mkdir("backups", 0o700))
-	u.expect(cli.ExitFailed, "backup backups/half --url "+cutting, "damaged")
+	u.expect(cli.ExitFailed, "backup backups/half --url "+cutting, "corrupt")
 	require.Empty(t, must(os.ReadDir("backups")))
 	u.expect(cli.ExitFailed, "backup seven --force --url "+cutting)
 	u.expect(0, "backup --check seven")

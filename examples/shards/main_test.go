@@ -64,7 +64,7 @@ func TestKilledAndReplacedHostsLoseNothing(t *testing.T) {
 	series := strings.Count(metrics, "\nreplica_") - strings.Count(metrics, "_bucket{")
 	assert.Less(t, series, groups, "the number of metrics does not depend on the number of groups")
 	assert.Contains(t, c.Must(ctx, http.MethodGet, 4, ""), "<title>")
-	for !strings.Contains(c.Must(ctx, http.MethodGet, 4, "raft/status"), "64 groups, none in trouble; the weakest tolerates 1 failure") { // fails when ctx ends
+	for !strings.Contains(c.Must(ctx, http.MethodGet, 4, "raft/status"), "64 groups, none in trouble; the weakest group tolerates 1 failure") { // fails when ctx ends
 	}
 
 	c.Start(3) // host 3 learns that it was replaced, and ends

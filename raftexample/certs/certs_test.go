@@ -116,7 +116,7 @@ func TestAuthorityIsCreatedOnce(t *testing.T) {
 		require.Error(t, must.Fail(a.Client(name, time.Hour)), name)
 	}
 	require.NoError(t, os.Remove(one.CA))
-	require.ErrorContains(t, must.Fail(certs.OpenAuthority(dir)), "other half")
+	require.ErrorContains(t, must.Fail(certs.OpenAuthority(dir)), "needs a certificate and a key, but only")
 }
 
 func content(path string) string {
@@ -136,8 +136,8 @@ func TestNewCertificateIsChecked(t *testing.T) {
 		{"another cluster's", content(otherCluster.Cert), content(otherCluster.Key), ca, `names no member of cluster`, true},
 		{"another member's", content(otherMember.Cert), content(otherMember.Key), ca, "that of member 2, not of 1", true},
 		{"an expired certificate", content(expired.Cert), content(expired.Key), ca, "has expired", false},
-		{"half a certificate", cert[:len(cert)/2], key, ca, "damaged", true},
-		{"an authority, and half of another", cert, key, ca + ca[:len(ca)/2], "2 parts begin in it, but only 1 are complete", true},
+		{"half a certificate", cert[:len(cert)/2], key, ca, "corrupt", true},
+		{"an authority, and half of another", cert, key, ca + ca[:len(ca)/2], "2 PEM blocks, but only 1 are complete", true},
 		{"no authority", cert, key, key, "no certificate", true},
 		{"an empty file", cert, key, " ", "no certificate", true},
 		{"no file", "", key, ca, "no such file", true},
@@ -166,10 +166,10 @@ func TestNewCertificateIsChecked(t *testing.T) {
 			_, err := certs.OpenMember(good, "blue", 1, logger)
 			if tt.atStart {
 				require.ErrorContains(t, err, tt.says)
-				require.Contains(t, log.String(), "could not start with the new ones")
+				require.Contains(t, log.String(), "would fail to restart with the new certificate files")
 			} else {
 				require.NoError(t, err, "the member starts, and uses a valid certificate as soon as there is one")
-				require.Contains(t, log.String(), "would use the new ones")
+				require.Contains(t, log.String(), "would use the new certificates")
 			}
 			replace(content(fresh.Cert), content(fresh.Key), content(fresh.CA))
 			require.NotEqual(t, leaf.SerialNumber, s.Leaf().SerialNumber, "the new valid certificate is used")

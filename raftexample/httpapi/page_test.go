@@ -218,8 +218,8 @@ func TestPageAdvice(t *testing.T) {
 		{"a full disk", func(m []httpapi.ClusterMember) { m[1].Report.Disk.Full, m[1].Report.Disk.Free = true, 12_300_000 },
 			"Member 2 needs attention; member 1 leads in term 3; the cluster tolerates no further failure", "The disk of member 2 is nearly full (12 MB free), so it refuses to write values."},
 		{"two full disks", func(m []httpapi.ClusterMember) { m[0].Report.Disk.Full, m[2].Report.Disk.Full = true, true },
-			"Members 1 and 3 need attention; member 1 leads in term 3; values are refused",
-			"No member writes values: the disks of members 1 and 3 are nearly full, and the others are no majority."},
+			"Members 1 and 3 need attention; member 1 leads in term 3; writes that add data are refused",
+			"All members refuse writes that add data: the disks of members 1 and 3 are nearly full, and the other voters do not form a majority."},
 	}
 	store := newFakeStore()
 	var got [][2]string

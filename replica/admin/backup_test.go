@@ -27,7 +27,7 @@ func TestBackupAndRestore(t *testing.T) {
 		backup := on.get("backup").Body.String()
 		c.do(10)
 		e := decode[admin.Error](t, on.send(http.MethodPost, "restore", backup[:len(backup)-1]), http.StatusConflict)
-		require.Contains(t, e.Message, "damaged")
+		require.Contains(t, e.Message, "corrupt")
 		require.Equal(t, 11, c.do(0))
 		decode[admin.Result](t, on.send(http.MethodPost, "restore", backup), http.StatusOK)
 		require.Equal(t, 1, c.do(0))

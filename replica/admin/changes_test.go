@@ -141,10 +141,10 @@ func TestErrorsNameTheCause(t *testing.T) {
 			{"POST remove", `{"member": "2"}`, 409, "majority"},
 			{"POST add", `{"id": 1e3, "address": "a:1"}`, 400, "1e3 is not a valid id"},
 			{"POST add", `{"id": 4}`, 400, `"address" is missing`},
-			{"POST add", `{"address": "a:1"}`, 400, "no host at a:1 has named its id"},
+			{"POST add", `{"address": "a:1"}`, 400, "no host at a:1 has responded with its member id"},
 			{"POST add?timeout=5", "", 400, "such as 30s"},
 			{"POST add?timeout=5s", fmt.Sprintf(`{"id": 4, "address": %q}`, c.Address(4)), 504, "has not caught up"},
-			{"POST lead", `{"member": "3"}`, 504, "does not lead"},
+			{"POST lead", `{"member": "3"}`, 504, "has not become the leader"},
 			{"POST restore", "", 403, "Options.Restore"},
 		} {
 			method, route, _ := strings.Cut(test.request, " ")

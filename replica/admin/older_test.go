@@ -21,11 +21,11 @@ func TestAdviceDoesNotStartAnOlderCopy(t *testing.T) {
 		reports     []replica.Status // the first member is asked
 		says, never string
 	}{
-		"only the leader knows": {[]replica.Status{report(2, "", absent), report(1, "", older)}, "has ended member c.*with a new id", "Start member"},
-		"all others are older":  {[]replica.Status{report(1, older, older)}, "has ended members b and c.*older copies.*raftctl recover", "Start member|nothing is lost"},
-		"one is only down":      {[]replica.Status{report(1, absent, older)}, "Start member b again.*has ended member c", "nothing is lost"},
+		"only the leader knows": {[]replica.Status{report(2, "", absent), report(1, "", older)}, "caused member c to stop.*with a new id", "Start member"},
+		"all others are older":  {[]replica.Status{report(1, older, older)}, "caused members b and c to stop.*older copies.*raftctl recover", "Start member|nothing is lost"},
+		"one is only down":      {[]replica.Status{report(1, absent, older)}, "Start member b again.*caused member c to stop", "nothing is lost"},
 		"one was recovered":     {[]replica.Status{report(1, absent, "it "+string(phrase.Recovered)+"; keep it stopped")}, "Start member b again.*Keep member c stopped", "Do not run a recovery"},
-		"the cause is unknown":  {[]replica.Status{report(1, absent, absent)}, "if they keep running.*older copies.*raftctl recover", "has ended"},
+		"the cause is unknown":  {[]replica.Status{report(1, absent, absent)}, "if they keep running.*older copies.*raftctl recover", "caused .* to stop"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			advice := strings.Join(newView(test.reports[0], test.reports).describe().Advice, " ")

@@ -55,8 +55,8 @@ func TestMemberReportsTheEndOfItsAuthority(t *testing.T) {
 		warnings  string
 	}{
 		{[]time.Duration{365 * day}, 90 * day, `^\[\]$`},
-		{[]time.Duration{3 * day}, 3 * day, "authority of its certificate expires .* rotate"},
-		{[]time.Duration{-day}, -day, "authority of its certificate has expired"},
+		{[]time.Duration{3 * day}, 3 * day, "its CA certificate expires .* rotate"},
+		{[]time.Duration{-day}, -day, "its CA certificate has expired"},
 		{[]time.Duration{-day, 3 * day, 60 * day}, 60 * day, `^\[\]$`},
 	} {
 		synctest.Test(t, func(t *testing.T) {

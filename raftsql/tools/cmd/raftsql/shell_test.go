@@ -161,7 +161,7 @@ func TestShellFailures(t *testing.T) {
 		{"", "SELECT '\n'; /*\n*/\nSELEC", "line 4: "},
 		{"", "DELETE FROM t;\nBEGIN;", "line 2: this transaction has no end"},
 		{"", "DELETE FROM t;\n.mode csv", "line 2: there is no command"},
-		{"", "DELETE FROM t;\nSELECT 'caf\xe9'", "line 2: this is no text in UTF-8"},
+		{"", "DELETE FROM t;\nSELECT 'caf\xe9'", "line 2: the input is not valid UTF-8"},
 		{"", "BEGIN; DELETE FROM t;\nSELEC; COMMIT", "from line 1 is rolled back"},
 		{"", "\n", "the input is empty"},
 		{"", "ROLLBACK", "no transaction is active"},
