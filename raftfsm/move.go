@@ -35,8 +35,8 @@ var (
 	errNotEmpty = errors.New("the target snapshot store is not empty, and a new snapshot could evict existing ones: use an empty store")
 )
 
-// Move migrates the state of a hashicorp/raft cluster to the new, unused cluster that m belongs to. It restores the
-// newest snapshot in from, which is the old leader's snapshot store.
+// Move migrates the state of a hashicorp/raft cluster to the new, unused cluster that m belongs to. The argument
+// from is the old leader's snapshot store, and Move restores its newest snapshot.
 //
 // end must hold the old leader's LastIndex and CurrentTerm after the last write. If your application adds an offset
 // to Log.Term, add the same offset to end.Term. scratch must wrap a new FSM, and is used to validate the snapshot.
@@ -74,9 +74,10 @@ func Move[M wrapping](ctx context.Context, m *replica.Member[M, Command, any], f
 	return m.Restore(ctx, io.MultiReader(&header, state), scratch)
 }
 
-// MoveBack exports the state for a migration back to hashicorp/raft. It writes a snapshot to the store to, which
+// MoveBack exports the state for a migration back to hashicorp/raft. It writes a snapshot to the given store, which
 // must be empty, and returns the snapshot's id. Pass the results of to.Open(id) to hashicorp's Raft.Restore. Log
-// indexes then continue after the snapshot's Index, but terms start over.
+// indexes then continue after the snapshot's Index, but terms do not continue from its Term, so the FSM may see
+// lower terms than before.
 func MoveBack[M wrapping](ctx context.Context, m *replica.Member[M, Command, any], to raft.SnapshotStore) (id string, err error) {
 	existing, err := to.List()
 	if err != nil {

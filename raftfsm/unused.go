@@ -43,7 +43,7 @@ func logProvesUnused[M wrapping](ctx context.Context, m *replica.Member[M, Comma
 	return errors.Is(context.Cause(ctx), errWouldBlock)
 }
 
-var errWouldBlock = errors.New("the call would block")
+var errWouldBlock = errors.New("reached the end of the applied commands: reading more would block")
 
 // nonBlocking is a context that is cancelled as soon as a call waits on it.
 // Member.Commands waits only after it has read all applied entries, so this finds their end without a timer.

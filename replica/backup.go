@@ -34,8 +34,8 @@ func (m *Member[M, C, R]) Backup(ctx context.Context, w io.Writer) error {
 // The errors are like those of [Member.Do]. Cancelling ctx does not interrupt a blocked call of r.Read.
 //
 // If this member crashes during the restore, the cluster resumes commands after about 2 seconds. If the transfer
-// stalls for 30 seconds, Restore fails without effect. Input that ends like a backup but does not start like one is
-// rejected as a corrupt backup.
+// stalls for 30 seconds, Restore fails without effect. Input that ends in the backup format but has no valid backup
+// header is rejected as corrupt, rather than treated as a raw snapshot.
 func (m *Member[M, C, R]) Restore(ctx context.Context, r io.Reader, scratch M) error {
 	switch own, other := reflect.ValueOf(m.typed.Machine), reflect.ValueOf(scratch); {
 	case !other.IsValid() || isReference(other) && other.IsNil():
@@ -89,8 +89,9 @@ func (m *Member[M, C, R]) Snapshot(ctx context.Context) error { return m.member.
 // Metrics. A member that differs from most others neither leads nor sends snapshots as long as another member can
 // do so.
 //
-// Without a Digester, Verify compares the bytes of snapshots, which may differ for equal states. With one, a
-// difference is certain, and the member that differs is no longer ready.
+// If the state machine does not implement [Digester], Verify compares the bytes of snapshots, which may differ for
+// equal states. With a Digester, a mismatch proves that the states have diverged, and the diverged member reports
+// that it is not ready (see Status.Unready).
 //
 // Verify also fails if a member cannot read its state, if only some members have a Digester, or if there is nothing
 // to compare. It skips a member that is down, or takes far longer than the fastest. See also Config.VerifyEvery.

@@ -48,8 +48,9 @@ type Config struct {
 	Join bool
 
 	// NonVoter makes a member that is configured with Peers join as a non-voter. Non-voters do not bootstrap a
-	// cluster, so at least one of the Peers must leave it unset. It applies only when Dir is empty; use Member.Add
-	// to change the role later. For a member without Peers, pass the NonVoter option to Member.Add instead.
+	// cluster, so at least one of the Peers must leave NonVoter unset. The setting applies only when Dir is empty;
+	// use Member.Add to change the role later. For a member without Peers, pass the NonVoter option to Member.Add
+	// instead.
 	NonVoter bool
 
 	// Listen is the address to listen on. Default: Address, or the address of this member in Members. Set it to
@@ -101,10 +102,10 @@ type Config struct {
 	// before it gets leadership back. See https://github.com/raft/raft/blob/main/docs/operate/health.md.
 	Priority int
 
-	// Quiesce stops the heartbeats of an idle group until it has work again, so thousands of idle groups cost
+	// Quiesce stops the heartbeats of an idle Raft group until it has work again, so thousands of idle groups cost
 	// almost nothing. It adds two delays. If a host stops responding, its groups elect new leaders after about 20
-	// ticks instead of 10. And followers may apply the last commands before an idle period up to 15 ticks later
-	// than the leader. Quiesce must be the same on each host.
+	// ticks instead of 10. And followers may apply the last commands before an idle period up to 15 ticks later than
+	// the leader. Quiesce must be the same on each host.
 	Quiesce bool
 
 	// SnapshotBytes is the number of bytes of commands after which a snapshot is taken. If the last

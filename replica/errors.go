@@ -15,7 +15,8 @@ var (
 	ErrNoEffect = engine.ErrNoEffect
 	// ErrUnknownOutcome: the command may have been applied, or may be applied later.
 	ErrUnknownOutcome = engine.ErrUnknownOutcome
-	// ErrRemoved: the cluster removed this member. Its id cannot be used again, except on a [Host].
+	// ErrRemoved: the cluster removed this member. Its id cannot be used again, except that a multi-group [Host] can
+	// rejoin a group that it was removed from.
 	ErrRemoved = engine.ErrRemoved
 	// ErrIdentity: the cluster associates this member's id with a different data directory, and may rely on the
 	// data in it. If that directory was only moved, move it back. Otherwise replace this member with one that has a
@@ -27,11 +28,11 @@ var (
 	// ErrOverloaded: the command was rejected because commands arrive faster than the state machine can apply them,
 	// and it would have risked missing its deadline.
 	ErrOverloaded = engine.ErrOverloaded
-	// ErrDeposed: the call used a context from Member.Leading, and the leadership that the context belongs to has
-	// ended.
+	// ErrDeposed: the call used a context from [Member.Leading], which is valid for only one period of leadership.
+	// The member has since lost leadership, or a backup was restored.
 	ErrDeposed = engine.ErrDeposed
-	// ErrDiverged: Member.Verify has found members whose states differ or, without a Digester, whose snapshots do.
-	// The message names them.
+	// ErrDiverged: Member.Verify found that the members' states differ. If the state machine does not implement
+	// [Digester], only their snapshot bytes are known to differ. The message names the members.
 	ErrDiverged = engine.ErrDiverged
 	// ErrGap: [Member.Commands] cannot resume from the given token, because that part of the log was compacted, a
 	// backup was restored, or the cluster was recovered.

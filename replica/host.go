@@ -40,8 +40,8 @@ type Group struct {
 	// Config.Members.
 	Members map[uint64]string
 
-	// Join is like Config.Join, for this group. Set it when a group moves to this host, or back to it. If
-	// Config.Join is set, it applies to all groups.
+	// Join makes this host wait to be added to the group, instead of bootstrapping it: see Config.Join. Set it when
+	// a group moves to this host, or back to it. If Config.Join is set, it applies to all groups.
 	Join bool
 }
 
@@ -123,8 +123,8 @@ func (h *Host) Member(group uint64) AnyMember {
 
 // Remove removes the data of a group from this host. Use it after the member has stopped with [ErrRemoved], or call
 // it on every host to delete the whole group. The group must not be running here. The host keeps the group's last
-// term and vote, so the group can return: start it with Group.Join, and add this host to it. If the data was
-// already removed, Remove returns nil.
+// term and vote, so it can safely rejoin later: start the group with Group.Join, and call [Member.Add] on another
+// host. If the data was already removed, Remove returns nil.
 //
 // The error matches:
 //   - [ErrClosed] if the host is closed;
@@ -138,9 +138,9 @@ func (h *Host) Remove(group uint64) error {
 	return h.host.Remove(group)
 }
 
-// Replace replaces the host whose id is former with a new host, in every group of this host. It is like calling
-// [Member.Replace] for each group. The groups must be running both here and on the new host; the old host may be
-// down. If id is 0, Replace asks the host at address for its id.
+// Replace replaces an old host with a new one, in every group of this host. The argument former is the old host's
+// id. It is like calling [Member.Replace] for each group. The groups must be running both here and on the new host;
+// the old host may be down. If id is 0, Replace asks the host at address for its id.
 //
 // If Replace fails in some groups, it continues with the others, and the error says how many failed. A group that
 // has data here but does not run counts as failed, unless its member has stopped with [ErrRemoved]. After an error,

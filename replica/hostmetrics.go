@@ -46,7 +46,8 @@ type HostMetrics struct {
 	LogFull bool
 	// Backlog counts the committed entries that the state machines of all groups have not applied yet.
 	Backlog uint64
-	// The remaining fields have the same meaning as in Metrics. SnapshotSize is the sum over all groups.
+	// LogSize is the size of the Raft log's files in bytes. The fields after it have the same meaning as in
+	// [Metrics]. SnapshotSize is the sum over all groups.
 	LogSize, SnapshotSize           int64
 	LogSpareSize                    int64
 	CommandTime, ReadTime, SyncTime Histogram

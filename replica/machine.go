@@ -50,7 +50,7 @@ type Machine[C, R any] interface {
 // and return it from Commit. That stops the member, unless the error reports corruption: see [Member.ReportDamage].
 // The database may be stored in Config.Dir.
 type Persistent interface {
-	// Applied returns the index of the last Commit on disk, or 0 for none. Open calls it once.
+	// Applied returns the log index that the last Commit stored on disk, or 0 if there is none. Open calls it once.
 	Applied() (uint64, error)
 
 	// Commit stores everything that was applied since the last Commit, together with the index, in one transaction.
@@ -58,13 +58,13 @@ type Persistent interface {
 	// last one.
 	//
 	// Restore is called between two commits: first Commit(0), then Restore, then Commit with the index of the
-	// snapshot. So after a crash between them, Applied must return 0, unless the old state is still intact. Restore
-	// must not take an index from the snapshot.
+	// snapshot. So after a crash between them, Applied must return 0, unless the old state is still intact. If the
+	// snapshot's data contains an applied index, Restore must not store it: only Commit may set that index.
 	Commit(index uint64) error
 
-	// Sync makes everything durable that was committed before the call. It is called before old
-	// entries are removed from the log. Other methods may run at the same time, except for Restore and
-	// its two commits.
+	// Sync makes all earlier calls of Commit durable, as fsync does. It is called before old entries are removed
+	// from the log. Other methods may run at the same time, except for Restore and the Commit calls just before and
+	// after it.
 	Sync() error
 }
 
@@ -95,9 +95,10 @@ type Position struct{ Index, Term uint64 }
 // Positioned is implemented by a Machine that needs the log index and term of its commands, for example as a
 // version or a fencing token. Positions start over if a backup is restored in another cluster.
 type Positioned interface {
-	// At is called before each Apply, with the same position on all members. It is also called before each Restore,
-	// with the position of that snapshot. Members take their snapshots at different positions, so the state must
-	// not depend on the position of a snapshot.
+	// At tells the state machine the log index and term of the next command. It is called before each Apply, with
+	// the same position on all members. It is also called before each Restore, with the position of that snapshot.
+	// Members take their snapshots at different positions, so the state must not depend on the position of a
+	// snapshot.
 	At(Position)
 }
 

@@ -9,7 +9,8 @@ import (
 	"github.com/raft/raft/internal/replica/host"
 )
 
-// AnyMember has those methods of a Member that do not depend on its state machine.
+// AnyMember is the non-generic part of [Member]: the methods for monitoring and administration, which do not depend
+// on the type of the state machine.
 type AnyMember interface {
 	// Status returns the member's current status. See [Member.Status].
 	Status() Status
@@ -73,11 +74,11 @@ func (m *Member[M, C, R]) Add(ctx context.Context, id uint64, address string, op
 	return m.member.Add(ctx, id, address, changeOptions(options))
 }
 
-// Replace adds a new member in place of the member whose id is former. The old member is removed at the moment when
-// the new one has caught up and becomes a voter.
+// Replace adds a new member in place of an old one. The argument former is the old member's id. The old member is
+// removed at the moment when the new one has caught up and becomes a voter.
 //
-// If the old member is a non-voter, the new one becomes a non-voter too. But a new member that is already a voter
-// stays one, unless the cluster uses Config.Peers, where new members add themselves.
+// If the old member is a non-voter, the new one becomes a non-voter too. If the new member has already joined as a
+// voter, it is demoted only if the cluster uses Config.Peers, where new members join automatically.
 //
 // If id is 0, Replace asks the host at address for its id, as Add does. If the old member is still running at that
 // address, Replace waits for the new one.

@@ -140,7 +140,7 @@ func TestOlderCopyEndsAlthoughItHasCaughtUp(t *testing.T) {
 			c.add(2, 2+i)
 		}
 		c.Start(1)
-		require.ErrorContains(t, c.ended(2), "member 1 has seen it make writes that are missing from this copy")
+		require.ErrorContains(t, c.ended(2), "member 1 has heard of later writes")
 		c.add(1, 22)
 	})
 }
@@ -209,7 +209,7 @@ func TestOlderCopyIsReplacedOrRecovered(t *testing.T) {
 		c.stop(1)
 		c.stop(2)
 		c.Start(3)
-		require.ErrorContains(t, c.ended(3), "member 4 has seen it make writes that are missing from this copy")
+		require.ErrorContains(t, c.ended(3), "member 4 has heard of later writes")
 		c.stop(4)
 		c.requireRefused(3, "older copy")
 		_, err := replica.Recover(c.Dir(3))

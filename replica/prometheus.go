@@ -83,7 +83,7 @@ const (
 func (p *page) addCommon(m *Metrics, backlog uint64) {
 	p.counter("commands_total", "Commands completed successfully on this member.", m.Commands)
 	p.counter("reads_total", "Reads completed successfully on this member.", m.Reads)
-	p.counter("failed_calls_total", "Commands and reads that ended with an error.", m.Failed)
+	p.counter("failed_calls_total", "Commands and reads that returned an error.", m.Failed)
 	p.counter("shed_commands_total", "Commands rejected because the state machine was overloaded.", m.Shed)
 	p.counter("abandoned_commands_total", "Proposed commands whose callers cancelled or timed out before the result.", m.Abandoned)
 	p.counter("elections_won_total", "How often this member became the leader.", m.Elections)

@@ -34,9 +34,9 @@ func Recover(dir string) (r *Recovery, err error) {
 	return (*Recovery)(recovery), err
 }
 
-// RecoverGroups is like Recover, for some groups of a Host that is not running. Recover each group
-// only on the host that has the newest log of that group. After an error, repeat the call.
-// The other hosts can join the group again after [Host.Remove].
+// RecoverGroups is like Recover, for some groups of a Host that is not running. Recover each group only on the host
+// that has the newest log of that group. After an error, repeat the call. The other hosts can rejoin the group once
+// they have deleted their old data for it with [Host.Remove].
 func RecoverGroups(dir string, groups ...uint64) (map[uint64]Recovery, error) {
 	done, err := host.RecoverGroups(dir, groups...)
 	recovered := map[uint64]Recovery{}
@@ -55,8 +55,8 @@ func RecoverGroups(dir string, groups ...uint64) (map[uint64]Recovery, error) {
 // replica.dropped-GROUP-INDEX.jsonl. After an error, repeat the call.
 //
 // RecoverBefore fails if a snapshot or the database of a [Persistent] state machine already includes the command at
-// index. If the process was killed, only the next [Open] can check the database. For the directory of a [Host], use
-// [RecoverGroupBefore].
+// index. If the process was killed, RecoverBefore cannot tell how far the database got, so the next [Open] makes
+// that check instead. For the directory of a [Host], use [RecoverGroupBefore].
 func RecoverBefore(dir string, index uint64) error { return host.RecoverBefore(dir, index) }
 
 // RecoverGroupBefore is like [RecoverBefore], for one group of a [Host] that is not running.
@@ -70,7 +70,7 @@ func RecoverGroupBefore(dir string, group, index uint64) error {
 //
 // Each Status holds only what is stored on disk: Leader and Applied are 0, and Members may reflect uncommitted
 // membership changes. Warnings reports any known corruption of the state, and any earlier data loss that prevents
-// the member from starting. Stopped is empty unless the group's data is corrupt.
+// the member from starting. GroupStatus.Stopped is empty unless the group's data is corrupt.
 //
 // The error matches raft.ErrDataLoss if the whole log is corrupt, and raftlog.ErrLocked if the directory is in use.
 // An I/O error while reading fails the whole call, and never matches raft.ErrDataLoss.

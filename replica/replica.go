@@ -118,9 +118,9 @@ func (m *Member[M, C, R]) recycle(p *pending[R]) {
 	m.pending.Put(p)
 }
 
-// Read performs a linearizable read: it calls f with the state machine, once that has applied every command that
-// any member acknowledged before the call. During an election, Read waits until there is a leader or ctx is done.
-// It fails with [ErrFull] if a full disk prevents this member from catching up for 2 seconds.
+// Read performs a linearizable read: it calls f with the state machine after it has applied every command that any
+// member acknowledged before the call. During an election, Read waits until there is a leader or ctx is done. It
+// fails with [ErrFull] if a full disk prevents this member from catching up for 2 seconds.
 //
 // f must not change the state machine, must not keep references to its data, and must not call methods of this
 // member other than Seen and Version. No command is applied while f runs.
@@ -166,9 +166,10 @@ func (m *Member[M, C, R]) ReadLocal(ctx context.Context, f func(M)) error {
 	return m.member.See(ctx, func() { f(m.typed.Machine) })
 }
 
-// Wait is like Read, but calls `until` again whenever the state has changed, until it returns true. Commands are
-// applied in batches, so Wait may miss a state that a later command has already undone. The callback has the same
-// restrictions as that of [Member.Read].
+// Wait blocks until the state satisfies a condition. It first calls the callback as [Member.Read] does, and then
+// again after each change of the state, until the callback returns true. Commands are applied in batches, so Wait
+// may miss a state that a later command has already undone. The callback has the same restrictions as that of
+// [Member.Read].
 func (m *Member[M, C, R]) Wait(ctx context.Context, until func(M) bool) error {
 	read := func(f func()) error { return m.Read(ctx, func(M) { f() }) }
 	return m.member.Wait(ctx, read, func() bool { return until(m.typed.Machine) })

@@ -82,16 +82,17 @@ func (m *Member[M, C, R]) ReadAfter(ctx context.Context, t Token, f func(M)) err
 	return m.Read(ctx, f)
 }
 
-// Committed is a command that has taken effect.
+// Committed is a committed and applied command with its log position, as yielded by [Member.Commands].
 type Committed[C any] struct {
-	// Command is a copy, which the caller may keep and change.
+	// Command is a copy of the applied command, which the caller may keep and change.
 	Command C
 	// Token is the log position just after the command. Pass it to Member.Commands to resume from there.
 	Token Token
 }
 
-// Commands yields the commands after a token, exactly as they were passed to Apply, and then waits for more. It
-// reads the log of this member, so a slow loop delays no other caller. The loop may call any method of the member.
+// Commands is a change feed: it yields the commands after the log position of a [Token], exactly as they were passed
+// to Apply, and then waits for more. It reads the log of this member, so a slow loop delays no other caller. The
+// loop may call any method of the member.
 //
 // The sequence always ends with an error: that of ctx, the reason why this member has stopped, or one that matches
 // [ErrGap]. After ErrGap, copy the state in a [Member.Read] callback, and call [Member.Seen] in the same callback

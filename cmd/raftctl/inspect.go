@@ -72,7 +72,7 @@ func readLogs(path string) (logs []*stored, _ error) {
 	case errors.Is(err, raftlog.ErrLocked):
 		return nil, fmt.Errorf("%s is in use: stop its member, or query the running member with \"raftctl status\"", path)
 	case errors.Is(err, os.ErrNotExist):
-		return nil, fmt.Errorf("%s is not the Config.Dir of a member: %w", path, err)
+		return nil, fmt.Errorf("%s is not the Config.Dir of a member (its data directory): %w", path, err)
 	case err != nil:
 		return nil, fmt.Errorf("%s: %w", path, err)
 	case len(groups) == 0:

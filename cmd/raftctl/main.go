@@ -71,5 +71,5 @@ func (s *session) confirm(ctx context.Context) error {
 		}
 	case <-ctx.Done():
 	}
-	return errors.New("nothing was changed, because the answer was not yes. In a script, use --yes")
+	return errors.New("nothing was changed, because the answer was not yes at the confirmation prompt. In a script, use --yes")
 }

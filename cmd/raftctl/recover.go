@@ -17,7 +17,8 @@ import (
 func (s *session) recover(ctx context.Context, paths []string) error {
 	all, err := s.gather(paths)
 	if err != nil {
-		return fmt.Errorf("%w\nNothing was changed. Leave out a directory only if its data is lost", err)
+		return fmt.Errorf("%w\nNothing was changed. Leave out a directory only if its data is lost: "+
+			"recover needs the data directories of all remaining members", err)
 	}
 	ofHost := slices.ContainsFunc(all, func(r rivals) bool { return r[0].Group != 0 })
 	lacksGroup := ofHost && len(s.Groups) == 0

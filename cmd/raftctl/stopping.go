@@ -30,7 +30,7 @@ func (s *session) okToStop(ctx context.Context, _ []string) error {
 	case err != nil:
 		return fmt.Errorf("%s: %w", all[0].URL, err)
 	case why != "":
-		return &cli.Exit{Status: cli.ExitWarning, Text: "the member is still needed, so do not stop it: " + why}
+		return &cli.Exit{Status: cli.ExitWarning, Text: "the member may still be needed, so do not stop it: " + why}
 	}
 	s.Printf("ok\n")
 	return nil

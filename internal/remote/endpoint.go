@@ -86,7 +86,7 @@ func (e *Endpoint) causeOf(response *http.Response) error {
 		return errors.New("a proxy timed out: raise its timeout (nginx: proxy_read_timeout, HAProxy: timeout server), " +
 			"or connect directly to a member")
 	case code/100 == 3:
-		return fmt.Errorf("%s does not follow redirects (this one points to %q), and %w", e.program, response.Header.Get("Location"), ErrNoHandler)
+		return fmt.Errorf("%s does not follow redirects (this one points to %q): %w", e.program, response.Header.Get("Location"), ErrNoHandler)
 	case response.Request.Method == http.MethodGet && (code < 300 || code == http.StatusBadRequest || code == http.StatusNotFound || code == http.StatusMethodNotAllowed):
 		return ErrNoHandler // a POST goes only to a URL that has given a status
 	}

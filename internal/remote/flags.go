@@ -33,7 +33,7 @@ func (f *Flags) Define(set *flag.FlagSet, getenv func(string) string) {
 	set.Func("url", "comma-separated `URLS` of the members' admin handlers", func(list string) error {
 		f.urls = append(f.urls, cmdline.Items(list)...)
 		if len(f.urls) == 0 {
-			return errors.New("the list is empty")
+			return errors.New("the list is empty: specify at least one URL")
 		}
 		return nil
 	})

@@ -24,9 +24,9 @@ import (
 
 // Options configure a handler. With the zero value, the handler is read-only.
 type Options struct {
-	// Token lets requests with the header "Authorization: Bearer " + Token change the cluster, and get backups. Use
-	// at least 16 random characters. White space, a byte-order mark and quotation marks around it are ignored. If
-	// it is malformed, the cause is logged, and returned as the error of every request for a change.
+	// Token is the secret that authorizes cluster changes and backups. Clients send it in the header "Authorization:
+	// Bearer TOKEN". Use at least 16 random characters. White space, a byte-order mark and quotation marks around it
+	// are ignored. If it is malformed, the cause is logged, and returned as the error of every request for a change.
 	Token string
 
 	// Authorize is the application's own authorization check, for example of a cookie or a client certificate. It
@@ -60,7 +60,8 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Target is a *replica.Member, a replica.AnyMember, or a *replica.Host.
+// Target is the member or host that a [Handler] manages. It must be a *replica.Member, a replica.AnyMember, or a
+// *replica.Host.
 type Target interface {
 	// Done returns a channel that is closed when the target has stopped.
 	Done() <-chan struct{}
@@ -85,7 +86,8 @@ type handler struct {
 // logPatience is how long a call waits for a logger that blocks.
 const logPatience = 2 * time.Second
 
-// Handler returns the handler for a member or a host. It panics if the target is neither.
+// Handler returns an HTTP handler that serves the status page and the admin API for a member or a multi-group host.
+// It panics if the target is neither.
 func Handler(target Target, options Options) http.Handler {
 	log := logqueue.New(cmp.Or(options.Logger, slog.Default()), logPatience).Logger()
 	h := &handler{restore: options.Restore, metrics: options.Metrics, log: log, surveying: make(chan struct{}, 1)}

@@ -26,7 +26,7 @@ func (id *ID) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// Level says how urgently an operator is needed.
+// Level is the health of a cluster or group: OK, Warning or Critical. It shows how urgently an operator must act.
 type Level string
 
 // The values of Level.
@@ -104,7 +104,8 @@ const (
 	StateUnready  State = "unready"  // running, but not ready for traffic: see replica.Status.Unready
 )
 
-// Member describes a member, or a host.
+// Member describes the role and health of one cluster member. In the Status of a whole multi-group Host, it
+// describes one host instead.
 type Member struct {
 	ID      ID     `json:"id"`
 	Address string `json:"address"`
@@ -127,11 +128,11 @@ type Member struct {
 	// local host, which served the request, it is the sum over all groups. For a remote host, it is the number of
 	// committed entries that the remote host has not stored, in the groups that the local host leads.
 	Lag *uint64 `json:"lag,omitempty"`
-	// Usage holds load and disk statistics, or is nil if the member has not reported them. For hosts, only the
-	// "groups" route sets it.
+	// Usage holds load and disk statistics, or is nil if the member has not reported them. If this entry describes a
+	// multi-group host, Usage is set only in the response to GET groups.
 	Usage *Usage `json:"usage,omitempty"`
-	// Log holds the log indexes and terms that the member reported. It is nil for a host, and for a member that did
-	// not respond.
+	// Log holds the log indexes and terms that the member reported. It is nil if the member did not respond, or if
+	// this entry describes a whole multi-group host.
 	Log *Log `json:"log,omitempty"`
 	// Groups is the number of groups that this host shares with the host that served the request. Leads is how many
 	// of them this host leads.
@@ -167,7 +168,7 @@ type Usage struct {
 	TransactionSeconds float64 `json:"transaction_seconds,omitempty"`
 }
 
-// Totals counts the groups of a Host: all, and those of each Level.
+// Totals holds the number of Raft groups on a Host, in total and for each health [Level].
 type Totals struct {
 	Groups   int `json:"groups"`
 	OK       int `json:"ok"`
@@ -175,7 +176,8 @@ type Totals struct {
 	Critical int `json:"critical"`
 }
 
-// Groups is the Status of a Host, with one page of the list of its groups.
+// Groups is the response to GET groups. It holds the overall Status of a multi-group Host, and one page of the list
+// of its Raft groups.
 type Groups struct {
 	Status
 	// Groups is one page of the host's groups, sorted by severity, worst first, and then by number. Offset is the
@@ -184,13 +186,14 @@ type Groups struct {
 	Offset int     `json:"offset"`
 }
 
-// Group describes a group, as far as the host knows it without asking other hosts.
+// Group summarizes the health of one Raft group on a Host. It is based only on that host's local knowledge.
 type Group struct {
 	Group ID    `json:"group"`
 	Level Level `json:"level"`
 	// Problem explains a Level other than OK.
 	Problem string `json:"problem,omitempty"`
-	// The following fields have the same meaning as in Status and Log.
+	// Leader is the id of the group's leader, or 0. The fields after it have the same meaning as those with the same
+	// names in [Status] and [Log].
 	Leader    ID     `json:"leader"`
 	Term      uint64 `json:"term"`
 	Voters    int    `json:"voters"`
@@ -207,7 +210,8 @@ type Change struct {
 	// Address. If there is none, it asks the host at Address for its id, and waits up to a minute for a response.
 	ID      ID     `json:"id,omitempty"`
 	Address string `json:"address,omitempty"`
-	// NonVoter and Force select the options replica.NonVoter and replica.Force.
+	// NonVoter and Force are options for the membership change. NonVoter makes the member a non-voter. Force allows
+	// the change even if too few running voters may remain for a majority. See replica.NonVoter and replica.Force.
 	NonVoter bool `json:"non_voter,omitempty"`
 	Force    bool `json:"force,omitempty"`
 }

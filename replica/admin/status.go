@@ -77,7 +77,7 @@ func (v *view) withSplit(s Status) Status {
 // whySilent explains why a member does not answer.
 func whySilent(m replica.MemberStatus) string {
 	return cmp.Or(m.LastError, "the member does not answer, although no connection has failed: "+
-		"its process may be hung or not running this group, or the network may drop packets")
+		"its process may be hung or may not be running this group, or the network may drop packets")
 }
 
 func (v *view) describe() Status {

@@ -88,7 +88,7 @@ func (f Files) pair(c contents) (tls.Certificate, error) {
 	}
 	pair, err := tls.X509KeyPair(cert, key)
 	if err != nil {
-		return pair, fmt.Errorf("certificate %s with key %s: %w", f.Cert, f.Key, err)
+		return pair, fmt.Errorf("loading certificate %s with key %s: %w", f.Cert, f.Key, err)
 	}
 	return pair, nil
 }

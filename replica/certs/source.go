@@ -88,7 +88,7 @@ func earlier(a, b time.Time) time.Time {
 	return b
 }
 
-// Source provides the current certificates of its files to every new connection. If the files
+// Source loads TLS certificates from files, and reloads them for new connections when the files change. If the files
 // are invalid, perhaps because they are being replaced, the last valid ones stay in use.
 type Source struct {
 	files Files

@@ -20,7 +20,7 @@ const (
 )
 
 var errPredecessorRuns = errors.New("the member to be replaced is still running, " +
-	"and is registered with the same address as another member: if it has moved, call Move for it")
+	"and is registered with the same address as another member: if it has moved, call Move to update its address")
 
 // strayName describes a name that leads to a host with another address.
 func strayName(address string, there Identity, self uint64) string {

@@ -41,7 +41,8 @@ func (s *State) claimedWithoutLog() {
 	a, c := s.enrolment, s.world.Claim()
 	foundsAlone := !a.drawn && a.roster == nil && len(a.others) == 0
 	if foundsAlone && s.world.Now() >= max(c.first, s.world.Leader().Since)+graceTicks {
-		s.end(fmt.Errorf("%w: %w. If that member is left over from another cluster, stop it, and start this one again", ErrIdentity, c.why))
+		s.end(fmt.Errorf("%w: %w. If that member is left over from another cluster, stop it, "+
+			"and then restart the local member", ErrIdentity, c.why))
 	}
 }
 

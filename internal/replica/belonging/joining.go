@@ -128,7 +128,7 @@ func (s *State) decide() {
 	a := s.enrolment
 	v := a.evaluate()
 	if v.refusedBy != 0 {
-		s.end(fmt.Errorf("%w: member %d already knows this member as a voter, "+
+		s.end(fmt.Errorf("%w: member %d already knows this member as a voter or initial member, "+
 			"but this data directory has no record of its votes or log", ErrIdentity, v.refusedBy))
 		return
 	}

@@ -216,8 +216,8 @@ func mayBeCache(a, b reflect.Value) bool {
 func explainLoss(diff *fault, arrived reflect.Value, parent *traits) *fault {
 	embeds := slices.ContainsFunc(parent.fields, func(f reflect.StructField) bool { return f.Anonymous })
 	if embeds && arrived.IsZero() {
-		diff.err = fmt.Errorf("%w (an embedded type can hide other fields by its methods or by the names of "+
-			"its fields: make it a named field)", diff.err)
+		diff.err = fmt.Errorf("%w (an embedded type can hide other fields from the encoder, through promoted methods "+
+			"or conflicting field names: make it a named field)", diff.err)
 	}
 	return diff
 }

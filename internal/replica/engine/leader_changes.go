@@ -47,7 +47,7 @@ var refusalTexts = map[refusal]string{
 		"or too few voters could store and apply commands: see the cluster status for the unhealthy members",
 	refusedDeparting: "after this membership change, the majority would depend on a member that ok-to-stop has allowed to stop " +
 		"(see the cluster status): try again when that member has restarted, or in a minute",
-	RefusedSpent: "the member with this id was removed, and ids are never used again: choose a new id (exception: " +
+	RefusedSpent: "the member with this id was removed, and ids are never used again: a new member needs a new id (exception: " +
 		"a Host can rejoin a group that it was removed from, once all hosts of the group run version 0.5 or later)",
 	refusedReturn: "adding a host back to a group requires version 0.5 or later on all hosts of the group, " +
 		"but one runs an older version or has not been reachable: upgrade, start or replace that host",

@@ -108,7 +108,8 @@ func (r *retention) cutLog(n *node, s *snapshots, upTo uint64, lagging []need) {
 			upTo = min(upTo, from.index)
 			r.held = append(r.held, f)
 		} else {
-			n.logger.Warn("a member falls too far behind, and will get a new snapshot: its link or its disk is slower than the writes",
+			n.logger.Warn("a member falls too far behind, and will get a new snapshot: "+
+				"its link or its disk is slower than the writes that the leader accepts",
 				"id", f.id, "behind_bytes", r.total-from.at, "most", most)
 			s.abortTransfer(n, f.id)
 		}

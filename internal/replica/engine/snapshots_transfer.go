@@ -52,7 +52,7 @@ func (s *snapshots) endTransfer(to uint64) bool {
 // fetchFailed handles a FrameFetchFailed. refused says that the receiver found the file damaged, missing or unreadable.
 func (s *snapshots) fetchFailed(n *node, receiver, index uint64, refused bool) {
 	if refused && !s.wasShed(index) {
-		n.logger.Error("another member could not fetch a snapshot because it is corrupt, missing or unreadable; "+
+		n.logger.Error("another member could not fetch a snapshot because the file is corrupt, missing or unreadable; "+
 			"that snapshot will not be offered again", "index", index, "receiver", receiver)
 		s.refused = append(s.refused, index)
 		s.unread.tried(health.NoSnapshot, n.engine.now, ErrSnapshotDamaged)

@@ -302,7 +302,8 @@ func (v *verifying) statesCompared(n *node, r comparison.Result) {
 	case r.Err != nil:
 		n.logger.Warn("the consistency check could not confirm that all members have the same state", "err", r.Err)
 	case len(r.LeftOut) > 0:
-		n.logger.Info("the consistency check found equal states, but some members were left out", "index", r.Index, "absent", r.LeftOut)
+		n.logger.Info("the consistency check found equal states, but some members were left out "+
+			"of the comparison", "index", r.Index, "absent", r.LeftOut)
 	}
 	if r.Compared {
 		v.endAttempt(n)

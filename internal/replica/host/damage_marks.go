@@ -43,7 +43,7 @@ func (m marks) read(kind string) (cause, err error) {
 		err = failed.Err // the mark may not exist, and its name would suggest damage
 	}
 	if err != nil {
-		return nil, fmt.Errorf("replica: looking for %s: %w", m.path("*"), err)
+		return nil, fmt.Errorf("replica: looking for the marker files %s: %w", m.path("*"), err)
 	}
 	line, _, _ := bytes.Cut(text, []byte("\n"))
 	return errors.New(cmp.Or(string(bytes.Trim(line, "\x00")), "the corruption was detected before the last restart")), nil

@@ -250,7 +250,7 @@ func replaceState(machine AnyMachine, index, term uint64, restore func() error) 
 		return err
 	}
 	if err := call("Commit", func() error { return disk.Commit(index) }); err != nil {
-		return fmt.Errorf("replica: committing the snapshot at %d: %w", index, err)
+		return fmt.Errorf("replica: committing the snapshot at index %d: %w", index, err)
 	}
 	return nil
 }
@@ -273,7 +273,7 @@ func panicError(method string, reason any) error {
 	return fmt.Errorf("%s panicked: %v\n%s", method, reason, debug.Stack())
 }
 
-var errNoSnapshot = errors.New("replica: the state machine's Snapshot returned no function to write the snapshot, and no error")
+var errNoSnapshot = errors.New("replica: the state machine's Snapshot or Digest method returned no function (nil) and no error")
 
 // TakeSnapshot calls Snapshot. A panic there does not damage the state, so it becomes an error.
 func TakeSnapshot(m AnyMachine) (write func(io.Writer) error, err error) { return take(m.Snapshot) }
@@ -282,7 +282,7 @@ func TakeSnapshot(m AnyMachine) (write func(io.Writer) error, err error) { retur
 func take(snapshot func() (func(io.Writer) error, error)) (write func(io.Writer) error, err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
-			err = fmt.Errorf("replica: Snapshot panicked: %v", reason)
+			err = fmt.Errorf("replica: the state machine's Snapshot or Digest method panicked: %v", reason)
 		}
 	}()
 	write, err = snapshot()

@@ -92,7 +92,7 @@ func (m *Member) awaitSettledRemoval(ctx context.Context) error {
 			if m.group.RemovalIsSettled() { // the worker no longer changes that
 				return nil
 			}
-			return fmt.Errorf("repeat the call on another member: %w", m.err)
+			return fmt.Errorf("this member stopped while waiting, so repeat the call on another member: %w", m.err)
 		case <-ctx.Done():
 			return m.whyEnded(ctx)
 		case <-time.After(m.host.cfg.Tick):

@@ -117,11 +117,12 @@ func (c cut) check() error {
 	}
 	switch {
 	case c.first > c.last:
-		return fmt.Errorf("replica: the log ends at %d, before index %d: %s", c.last, c.first, remedy)
+		return fmt.Errorf("replica: no commands to drop: the log ends at %d, before index %d: %s", c.last, c.first, remedy)
 	case c.first <= c.snapshot:
-		return fmt.Errorf("replica: the snapshot at %d already includes index %d: %s", c.snapshot, c.first, remedy)
+		return fmt.Errorf("replica: cannot drop the command, because "+
+			"the snapshot at %d already includes index %d: %s", c.snapshot, c.first, remedy)
 	case c.first <= applied:
-		return fmt.Errorf("replica: the state machine's database has reached %d (according to %s), "+
+		return fmt.Errorf("replica: cannot drop the command: the state machine's database has reached %d (according to %s), "+
 			"so it already includes index %d: %s", applied, name, c.first, remedy)
 	}
 	return nil

@@ -120,7 +120,7 @@ func (r *Runner) rewind(log *raftlog.Group) (index uint64, err error) {
 		return 0, err
 	}
 	if _, err := log.Term(index); err != nil {
-		return 0, fmt.Errorf("cannot replay the log from the state machine's last committed index, %d: %w", index, err)
+		return 0, fmt.Errorf("cannot replay the log from the state machine's last committed index (%d): %w", index, err)
 	}
 	return index, checkDropped(r.files, log, index)
 }

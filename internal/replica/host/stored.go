@@ -42,7 +42,7 @@ func ReadStored(dir string, f func(*Stored) error) (err error) {
 	}
 	log, damage, err := openRemains(dir, me.Get().LogID)
 	if errors.Is(err, raftlog.ErrLocked) {
-		return fmt.Errorf("replica: the member is running: %w", err)
+		return fmt.Errorf("replica: cannot open the data directory while the member is running: %w", err)
 	} else if err != nil && errors.Is(unknown, fs.ErrNotExist) {
 		return explainNoMember(files, dir, names)
 	} else if err != nil {

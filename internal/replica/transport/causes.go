@@ -25,7 +25,7 @@ type cause struct {
 
 func (c cause) String() string {
 	if c.ended != nil {
-		return fmt.Sprintf("nothing answers at that address (%v) since the member there refused a "+
+		return fmt.Sprintf("nothing answers at that address (%v); the member there last responded by refusing a "+
 			"connection: %v; %s", c.err, c.ended, remedyAfter(c.ended))
 	}
 	switch c.remedy {

@@ -217,7 +217,7 @@ func (c *contact) failed(why cause) {
 	c.mu.Unlock()
 	if warns && why.remedy == remedySuccessor {
 		c.logger.Info("a new member is running at the address of an existing member, "+
-			"which has probably lost its data", "peer", c.id, "address", why.address)
+			"so the existing member has probably lost its data", "peer", c.id, "address", why.address)
 	} else if warns {
 		c.logger.Warn("a member cannot be reached", "peer", c.id, "address", why.address, "why", why.String())
 	}

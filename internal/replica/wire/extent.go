@@ -108,8 +108,8 @@ func (h *Greeter) compare(host uint64, dirID string, heard Extent, proves bool) 
 	if heard.Synced <= own {
 		return nil
 	}
-	proof := fmt.Errorf("member %d %s: member %d has seen it make writes that are "+
-		"missing from this copy", h.Self.ID, phrase.OlderCopy, host)
+	proof := fmt.Errorf("member %d %s: member %d has heard of later writes by that member, which are "+
+		"missing from this copy of the data directory", h.Self.ID, phrase.OlderCopy, host)
 	if proves {
 		h.Extents.WentBack(proof)
 	}
