@@ -10,7 +10,8 @@ import (
 	"github.com/raft/raft/internal/corehooks"
 )
 
-// None is not the id of any member. It stands for "no member".
+// None is the placeholder id that means "no member", for example if no leader is known. No member may
+// use it.
 const None uint64 = 0
 
 // NoLimit disables a limit when it is used as the value of a size limit in Config, such as MaxProposalSize.
@@ -122,8 +123,9 @@ type Config struct {
 	// See https://github.com/raft/raft/blob/main/docs/core/follower-commits.md.
 	FollowerCommit bool
 
-	// DisablePreVote lets a member begin an election, in a new term, without first asking
-	// whether it could win. Thesis §9.6 explains the danger.
+	// DisablePreVote turns off pre-vote: a member then starts an election, in a new term, without first
+	// asking whether it could win. A member that returns from a partition can then force a healthy leader to
+	// step down (thesis §9.6).
 	DisablePreVote bool
 
 	// DisableCheckQuorum turns off check-quorum (thesis §6.2). A leader then does not step down when it
@@ -232,7 +234,7 @@ var silent = slog.New(slog.DiscardHandler)
 // withDefaults returns a copy with defaults for zero fields, or an error that matches ErrConfig.
 func (c *Config) withDefaults() (*Config, error) {
 	if c == nil {
-		return nil, fmt.Errorf("%w: it is nil", ErrConfig)
+		return nil, fmt.Errorf("%w: a *Config is required, but it is nil", ErrConfig)
 	}
 	d := *c
 	d.ElectionTick = cmp.Or(d.ElectionTick, 10)

@@ -11,7 +11,7 @@ import (
 var (
 	// ErrCompacted: the entry was compacted. Its effect is part of a snapshot.
 	ErrCompacted = errors.New("raft: the requested index is compacted")
-	// ErrUnavailable: the index lies after the last entry.
+	// ErrUnavailable: the requested index is beyond the last entry of the log.
 	ErrUnavailable = errors.New("raft: the requested entry is not in the storage")
 	// ErrSnapshotTemporarilyUnavailable: there is no snapshot yet. Try again later.
 	ErrSnapshotTemporarilyUnavailable = errors.New("raft: the snapshot is temporarily unavailable")
@@ -78,7 +78,8 @@ const (
 	DropNoLeader DropReason = iota + 1
 	// DropTransferring: a leadership transfer has begun. Try again when it has ended.
 	DropTransferring
-	// DropTooMuchUncommitted: Config.MaxUncommittedSize is reached. Try again after more commits.
+	// DropTooMuchUncommitted: the uncommitted proposals have reached Config.MaxUncommittedSize. Try again
+	// after more commits.
 	DropTooMuchUncommitted
 	// DropNotMember: this leader was removed or made a learner, and will soon step down. Try again
 	// after an election. With Config.DisableStepDownOnRemoval, this reason does not occur.
@@ -189,7 +190,7 @@ func (e *MalformedError) Error() string {
 // Is matches ErrMalformed.
 func (e *MalformedError) Is(target error) bool { return target == ErrMalformed }
 
-// DataLossError says what this member has lost.
+// DataLossError is the fatal error of a member that has lost durable data. See ErrDataLoss.
 type DataLossError struct {
 	// Reason is a human-readable description of the data loss.
 	Reason string

@@ -142,7 +142,7 @@ func (l *raftLog) resume(cfg *Config) error {
 	if s, reports := cfg.Storage.(AppliedStorage); reports && applied == 0 {
 		var err error
 		if applied, err = s.AppliedIndex(); err != nil {
-			return fmt.Errorf("raft: reading what is applied: %w", err)
+			return fmt.Errorf("raft: reading the applied index from the Storage: %w", err)
 		}
 	}
 	if applied == 0 {

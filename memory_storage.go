@@ -189,7 +189,8 @@ func (s *MemoryStorage) ApplySnapshot(snap *raftpb.Snapshot) error {
 func (s *MemoryStorage) checkSnapshot(snap *raftpb.Snapshot) error {
 	have := max(s.snapshot.GetMetadata().GetIndex(), s.start.index)
 	if have > 0 && snap.GetMetadata().GetIndex() <= have {
-		return fmt.Errorf("raft: apply snapshot at %d, have %d: %w", snap.GetMetadata().GetIndex(), have, ErrSnapOutOfDate)
+		return fmt.Errorf("raft: cannot apply a snapshot at index %d: "+
+			"the log is snapshotted or compacted up to %d: %w", snap.GetMetadata().GetIndex(), have, ErrSnapOutOfDate)
 	}
 	return nil
 }
@@ -218,13 +219,14 @@ func (s *MemoryStorage) CreateSnapshot(i uint64, cs *raftpb.ConfState, data []by
 	}
 	term, err := s.term(i)
 	if err != nil {
-		return nil, fmt.Errorf("raft: create snapshot at %d, the log is [%d, %d]: %w", i, s.start.index+1, s.last(), err)
+		return nil, fmt.Errorf("raft: cannot create a snapshot at index %d: "+
+			"the log holds entries [%d, %d]: %w", i, s.start.index+1, s.last(), err)
 	}
 	if cs == nil {
 		cs = last.GetConfState()
 	}
 	if len(cs.GetVoters()) == 0 {
-		return nil, fmt.Errorf("raft: create snapshot at %d: the configuration is missing: no voters were given, "+
+		return nil, fmt.Errorf("raft: cannot create a snapshot at index %d: the configuration is missing: no voters were given, "+
 			"and no earlier snapshot names any; pass the ConfState that ApplyConfChange returned last", i)
 	}
 	s.snapshot = &raftpb.Snapshot{
@@ -249,7 +251,7 @@ func (s *MemoryStorage) Compact(i uint64) error {
 		err = ErrCompacted
 	}
 	if err != nil {
-		return fmt.Errorf("raft: compact to %d, the log is [%d, %d]: %w", i, s.start.index+1, s.last(), err)
+		return fmt.Errorf("raft: cannot compact up to index %d: the log holds entries [%d, %d]: %w", i, s.start.index+1, s.last(), err)
 	}
 	rest := s.entries[i-s.start.index:]
 	// Copy the rest to a new array, so that the old one can be freed. The log will probably grow to
@@ -273,11 +275,11 @@ func checkContiguous(entries []*raftpb.Entry, last uint64) error {
 	}
 	first := entries[0].GetIndex()
 	if first > last+1 {
-		return fmt.Errorf("raft: append: entries from %d leave a gap: the log ends at %d", first, last)
+		return fmt.Errorf("raft: appending entries from index %d would leave a gap: the log ends at %d", first, last)
 	}
 	for i, e := range entries {
 		if e.GetIndex() != first+uint64(i) {
-			return fmt.Errorf("raft: append: entry %d where entry %d belongs", e.GetIndex(), first+uint64(i))
+			return fmt.Errorf("raft: appended entries are not consecutive: got index %d, want %d", e.GetIndex(), first+uint64(i))
 		}
 	}
 	return nil

@@ -271,8 +271,9 @@ func (rn *RawNode) Status() Status { return rn.raft.status() }
 // memory.
 func (rn *RawNode) BasicStatus() BasicStatus { return rn.raft.basicStatus() }
 
-// WithProgress calls visit for each member, the leader included, by ascending id. It does nothing
-// if this member does not lead. It allocates no memory. visit must not change this member.
+// WithProgress calls visit with the replication progress of each member, the leader included, by
+// ascending id. It does nothing if this member does not lead. It allocates no memory. visit must not
+// change this member.
 func (rn *RawNode) WithProgress(visit func(PeerStatus)) { rn.raft.withProgress(visit) }
 
 // Term returns the term of the entry at index. The entry need not be durable yet. The error is

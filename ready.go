@@ -12,7 +12,8 @@ type Ready struct {
 	// SoftState is the leader and this member's role; nil if unchanged. It need not be stored.
 	SoftState *SoftState
 
-	// HardState must be stored, unless it is nil.
+	// HardState is the member's persistent state, such as its term and vote. The caller must store it,
+	// unless it is nil.
 	HardState *raftpb.HardState
 
 	// Entries must be made durable. They replace all stored entries from Entries[0].Index on.
@@ -53,7 +54,7 @@ type Ready struct {
 
 // SoftState is the leader that this member knows, and its own role.
 type SoftState struct {
-	// Lead is None if no leader is known.
+	// Lead is the id of the current leader, or None if no leader is known.
 	Lead      uint64
 	RaftState StateType
 }
@@ -64,14 +65,14 @@ type ReadState struct {
 	ID uint64
 	// Index is the commit index that the read must see; 0 if Err is set.
 	Index uint64
-	// Err is nil, or matches ErrReadDropped.
+	// Err is nil if the ReadIndex request succeeded. Otherwise it matches ErrReadDropped.
 	Err error
 }
 
 // TransferResult is the outcome of a leadership transfer.
 type TransferResult struct {
 	Target uint64
-	// Err is nil if the target leads. Otherwise it matches ErrTransferFailed.
+	// Err is nil if the target of the transfer became the leader. Otherwise it matches ErrTransferFailed.
 	Err error
 }
 

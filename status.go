@@ -18,7 +18,8 @@ type BasicStatus struct {
 	// FirstIndex is the first index that was not compacted, as far as this member knows. LastIndex
 	// is the last one, which need not be durable. If the log is empty, LastIndex is FirstIndex-1.
 	FirstIndex, LastIndex uint64
-	// Durable is the last index acknowledged as durable. It decreases if entries are replaced.
+	// Durable is the last log index that the application has reported as stored, with Advance or AckAppend.
+	// It decreases if a leader overwrites conflicting entries.
 	Durable uint64
 	// LeadTransferee is the member to which this leader is transferring leadership, or None.
 	LeadTransferee uint64

@@ -52,14 +52,15 @@ type Progress struct {
 	// Otherwise, Incoming is set for all voters, and Outgoing for none.
 	Incoming, Outgoing bool
 
-	// RecentActive: the member sent a message since the last quorum check.
+	// RecentActive is true if the leader has received a message from the member since the last quorum check.
 	RecentActive bool
 	// ProbeSent is true if, in state Probe, the leader has sent an append and is waiting for the response.
 	ProbeSent bool
 	// LargeProbe is true if the append that was sent in state Probe carries more than a few bytes of
 	// entries. They may still be in transit, so the leader leaves them out when it resends the probe.
 	LargeProbe bool
-	// Due: the leader must send an append, perhaps empty, to learn where the follower's log ends.
+	// Due is true if the leader must send this follower an append, perhaps empty, to learn where the
+	// follower's log ends.
 	Due bool
 
 	// RepeatAt is the earliest tick of the leader's clock at which a heartbeat response may make the leader

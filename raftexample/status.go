@@ -56,7 +56,7 @@ func statusCommand(set *flag.FlagSet) task {
 		}
 		leads := func(st endpointState) bool { return st.Status != nil && st.Status.Role == "leader" }
 		if !slices.ContainsFunc(states, leads) {
-			return errors.New("no leader answers")
+			return errors.New("no leader answers at any of the endpoints")
 		}
 		return nil
 	})

@@ -17,9 +17,10 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// Raft is the member that a Transport serves. ForNode returns one for a *raft.Node. The Transport
-// never calls these methods within Send or SendSnapshot, so the caller of Send may hold locks that
-// these methods need. Several calls may run at the same time, but none after Stop has returned.
+// Raft is the interface through which a Transport delivers messages and failure reports to the local
+// Raft member. ForNode returns one for a *raft.Node. The Transport never calls these methods within Send
+// or SendSnapshot, so the caller of Send may hold locks that these methods need. Several calls may run
+// at the same time, but none after Stop has returned.
 type Raft interface {
 	// Process passes a message from a peer to the member, as Node.Step does. Process may keep and
 	// change the message. It may block on a full queue, because this delays only the stream that
@@ -55,7 +56,7 @@ type SnapshotSink interface {
 	ReceiveSnapshot(ctx context.Context, m *raftpb.Message, body io.Reader) error
 }
 
-// Defaults of Config.
+// These are the default values of the Config fields.
 const (
 	DefaultMaxFrameSize    = 64 << 20
 	DefaultMaxSnapshotSize = 16 << 30
@@ -175,15 +176,16 @@ type Config struct {
 	// that they take no space from appends. Default 64 MiB.
 	QueueBytes int
 
-	// BatchBytes is the encoded size at which a batch of messages is written, even if more messages
-	// wait. Default 64 KiB.
+	// BatchBytes limits how many queued messages are combined into one network write: a batch is written
+	// once its encoded size reaches BatchBytes, even if more messages are queued. Default 64 KiB.
 	BatchBytes int
 
 	// DialTimeout limits the time to open a connection, including all handshakes. Default 5 s.
 	DialTimeout time.Duration
 
-	// WriteTimeout limits the time to write each piece of up to 256 KiB. After that time, the
-	// connection ends. The limit does not apply to sending a snapshot. Default 10 s.
+	// WriteTimeout limits the time of each write to a connection. Data is written in chunks of up to 256
+	// KiB. After a timeout, the connection is closed. The limit does not apply to sending a snapshot.
+	// Default 10 s.
 	WriteTimeout time.Duration
 
 	// PingInterval is the time between the pings that each side of a connection sends. Default 1 s.
@@ -309,9 +311,9 @@ func parseURL(raw string, secure bool) (*url.URL, error) {
 	case u.Hostname() == "":
 		return nil, fmt.Errorf("%w: %q has no host", ErrURL, raw)
 	case !validPort(u.Port()):
-		return nil, fmt.Errorf("%w: %q: a port is a number from 1 to 65535", ErrURL, raw)
+		return nil, fmt.Errorf("%w: %q: the port must be a number from 1 to 65535", ErrURL, raw)
 	case u.User != nil || u.RawQuery != "" || u.Fragment != "":
-		return nil, fmt.Errorf("%w: %q has more than scheme, host and path", ErrURL, raw)
+		return nil, fmt.Errorf("%w: %q must contain no more than a scheme, a host and a path", ErrURL, raw)
 	case secure && u.Scheme != "https":
 		return nil, fmt.Errorf("%w: %q is not https, but Config.TLS is set", ErrURL, raw)
 	case !secure && u.Scheme == "https":

@@ -11,7 +11,7 @@ var (
 	ErrConfig = errors.New("rafthttp: invalid config")
 	// ErrURL: the URL cannot be the base URL of a peer; the message says why.
 	ErrURL = errors.New("rafthttp: invalid peer URL")
-	// ErrPeerID: the id is 0 or this member's own.
+	// ErrPeerID: the peer's id is invalid, because it is 0 or this member's own id.
 	ErrPeerID = errors.New("rafthttp: invalid peer id")
 	// ErrUnknownPeer: the Transport has no peer with this id.
 	ErrUnknownPeer = errors.New("rafthttp: unknown peer")
@@ -32,9 +32,9 @@ type Reason string
 // The reasons up to ReasonBusy are for refused handshakes, with the HTTP status in parentheses. The
 // others are for refused messages and snapshots.
 const (
-	// ReasonBadRequest: not a handshake of this protocol (400).
+	// ReasonBadRequest: the HTTP request is not a valid rafthttp handshake (400).
 	ReasonBadRequest Reason = "bad-request"
-	// ReasonVersion: a version of the protocol that this member does not speak (426).
+	// ReasonVersion: the sender requested a protocol version that this member does not support (426).
 	ReasonVersion Reason = "version"
 	// ReasonWrongCluster: the sender is in another cluster (412).
 	ReasonWrongCluster Reason = "wrong-cluster"
@@ -58,7 +58,7 @@ const (
 	ReasonGarbage Reason = "garbage"
 	// ReasonForged: the From of a message is not the member that opened the connection.
 	ReasonForged Reason = "forged-sender"
-	// ReasonMisdirected: a message names another receiver.
+	// ReasonMisdirected: a message is addressed to another member than the one that received it.
 	ReasonMisdirected Reason = "misdirected"
 	// ReasonWrongStream: a snapshot arrived on a connection for other messages, or the reverse.
 	ReasonWrongStream Reason = "wrong-stream"
@@ -78,7 +78,7 @@ const (
 // RefusedError says why a connection or a message was refused.
 type RefusedError struct {
 	Reason Reason
-	// By is the member that refused.
+	// By is the id of the member that refused the connection or message.
 	By uint64
 	// Status is the HTTP status of a refused handshake, else 0.
 	Status int

@@ -29,7 +29,8 @@ func appendFrame(b []byte, m *raftpb.Message, limit int) ([]byte, error) {
 		return b, fmt.Errorf("%w: a message of %d bytes is over the limit of %d", ErrTooLarge, size, limit)
 	}
 	if cost := messageCost(m, size); cost > costLimit(limit) {
-		return b, fmt.Errorf("%w: a message of %d bytes takes %d in memory, over the limit of %d", ErrTooLarge, size, cost, costLimit(limit))
+		return b, fmt.Errorf("%w: a message of %d bytes would take %d bytes in memory when decoded, "+
+			"over the limit of %d", ErrTooLarge, size, cost, costLimit(limit))
 	}
 	out, err := raftpb.AppendMessage(binary.AppendUvarint(b, uint64(size)), m)
 	if err != nil {

@@ -5,7 +5,7 @@ import "time"
 // Stats is a copy of the counters of a Transport. Counters only grow. But when a peer is removed
 // and added again, its counters start at 0.
 type Stats struct {
-	// Peers is sorted by id.
+	// Peers holds the counters of each peer, sorted by peer id.
 	Peers []PeerStats
 	// Refused counts the connections and messages that this member refused, by reason.
 	Refused map[Reason]uint64

@@ -337,11 +337,11 @@ func logFailure(log *slog.Logger, err error) {
 	refused, ok := errors.AsType[*RefusedError](err)
 	switch {
 	case ok && refused.Reason == ReasonRemoved:
-		log.Error("this member was removed from the cluster, the peer refuses it", "detail", refused.Message)
+		log.Error("this member was removed from the cluster, so the peer refuses its connections", "detail", refused.Message)
 	case ok && refused.Reason == ReasonFrameTooLarge:
 		log.Error("the peer refuses a message that is too large: its MaxFrameSize is smaller than this member's", "detail", refused.Message)
 	case ok:
-		log.Warn("the peer refuses this member", "reason", refused.Reason, "detail", refused.Message)
+		log.Warn("the peer refuses this member's connection", "reason", refused.Reason, "detail", refused.Message)
 	default:
 		log.Info("no connection to peer", "err", err)
 	}

@@ -20,7 +20,7 @@ var (
 	//   - a batch was already written;
 	//   - a batch has records of a group whose earlier batch is not written yet;
 	//   - a batch has records of a removed group.
-	ErrOrder = errors.New("raftlog: batches out of order")
+	ErrOrder = errors.New("raftlog: batches were passed to Write out of order")
 	// ErrRemoved: the group was removed. Log.Group returns a new Group for the same id.
 	ErrRemoved = errors.New("raftlog: the group was removed")
 	// ErrTooLarge: the batches hold more than 1 GiB together. Nothing was written.

@@ -42,8 +42,8 @@ type Options struct {
 	// ID is the identifier that Open stores in the log if it creates one; Log.ID returns it. The id of an
 	// existing log never changes. 0 means a random id.
 	ID uint64
-	// Synchronous makes writes wait while the log prepares its next file. By default, a goroutine
-	// prepares the file in the background. Simulators set Synchronous to repeat a run exactly.
+	// Synchronous makes writes wait while the log preallocates its next file. By default, a goroutine does
+	// that in the background. Simulators set Synchronous to make their runs deterministic.
 	Synchronous bool
 	// ReadOnly opens an existing log without changing its directory, so the disk may be full or read-only.
 	// All writes fail. Until Close, the log cannot be opened for writing.
@@ -177,7 +177,7 @@ func (l *Log) fail(err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err == nil {
-		l.err = fmt.Errorf("raftlog: the log has stopped: %w", err)
+		l.err = fmt.Errorf("raftlog: the log has stopped accepting writes: %w", err)
 		l.opts.Logger.Error("The Raft log has stopped accepting writes after an error", "dir", l.dir, "error", err)
 	}
 	return l.err
@@ -376,9 +376,9 @@ func severalGroups(batches []*Batch) bool {
 	return false
 }
 
-// ReleaseMemory releases the memory that is kept for the next write. Call it periodically, so that
-// an idle log takes little memory. During a write it does nothing, so it never waits for the disk.
-// Group.ReleaseMemory releases the entries of a group.
+// ReleaseMemory frees the buffers that the log keeps for reuse by the next write. Call it periodically,
+// so that an idle log takes little memory. During a write it does nothing, so it never waits for the
+// disk. Group.ReleaseMemory releases the entries of a group.
 func (l *Log) ReleaseMemory() {
 	if l.writing.TryLock() {
 		l.frame = nil

@@ -80,7 +80,7 @@ func listFiles(fs FS, dir string) ([]string, error) {
 		}
 	}
 	if other != "" {
-		return nil, fmt.Errorf("%w: %s holds %s", ErrNotLog, dir, other)
+		return nil, fmt.Errorf("%w: %s contains the unrelated file %s", ErrNotLog, dir, other)
 	}
 	return names, nil
 }

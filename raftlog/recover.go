@@ -136,7 +136,7 @@ func (l *Log) readFiles(retired []uint32) error {
 		done += f.size
 		if done-told >= reportEvery {
 			told = done
-			l.opts.Logger.Info("Reading the log", "dir", l.dir, "done", done, "of", total)
+			l.opts.Logger.Info("Reading the Raft log files at startup", "dir", l.dir, "done", done, "of", total)
 		}
 	}
 	panic("raftlog: recovery did not reach the active log file")

@@ -12,8 +12,8 @@ type Stats struct {
 	// Time the total duration of the writes.
 	Writes, Bytes uint64
 	Time          time.Duration
-	// Waiting is how long the current write has taken so far, or 0 if there is none. If the write
-	// needs a new file, Waiting begins at 0 again when that file is ready.
+	// Waiting is how long the current write has taken so far, or 0 if there is none. If the write first has
+	// to wait for a new log file, the measurement restarts at 0 when that file is ready.
 	Waiting time.Duration
 	// Size is the size of the log's files in bytes, excluding the unused files that SpareSize counts.
 	Size int64

@@ -15,7 +15,7 @@ import (
 	"github.com/raft/raft/raftsql/internal/schema"
 )
 
-// Option changes how Command.Do works.
+// Option is an optional setting for one call of [Command.Do], such as [Once].
 type Option struct{ key string }
 
 // Once returns an option that gives a call of [Command.Do] an idempotency key. The command takes effect only once,

@@ -16,7 +16,7 @@ const (
 	ActDeliver ActionKind = cluster.ActDeliver
 	// ActDrop drops Message.
 	ActDrop ActionKind = cluster.ActDrop
-	// ActDuplicate copies Message.
+	// ActDuplicate duplicates Message in the network, so that it can be delivered twice.
 	ActDuplicate ActionKind = cluster.ActDuplicate
 	// ActWrite completes the N oldest pending writes of Member, and so makes them durable.
 	ActWrite ActionKind = cluster.ActWrite

@@ -61,7 +61,8 @@ import (
 //	NewStateMachine func() StateMachine
 type Setup = cluster.Setup
 
-// OptionError names the Field of an invalid option, and the Reason.
+// OptionError reports an invalid simulation option. Field names the option, and Reason says why it is
+// invalid.
 type OptionError = cluster.OptionError
 
 // StateMachine is a user's deterministic state machine. Each start of a member creates a new one.
@@ -104,7 +105,7 @@ func RegisterModel() porcupine.Model { return cluster.RegisterModel() }
 // how often one situation was reached. Add adds the counts of another Marks.
 type Marks = marks.Marks
 
-// NewMarks returns empty counters.
+// NewMarks returns an empty [Marks], which counts how often simulated runs reach certain situations.
 func NewMarks() *Marks { return marks.NewMarks() }
 
 // Schedule is a replayable simulation: a cluster's Setup, and the Actions performed on it. If Fair is
@@ -130,7 +131,7 @@ type Schedule = schedule.Schedule
 // If the run used custom ones, set them in the schedule before you replay it.
 func ParseSchedule(r io.Reader) (*Schedule, error) { return schedule.Parse(r) }
 
-// ErrSchedule is matched by errors about the text of a schedule.
+// ErrSchedule is matched by the error that [ParseSchedule] returns for malformed input.
 var ErrSchedule = schedule.ErrSchedule
 
 // Impaired identifies a Member that stays faulty while the rest of the cluster must recover, at the
@@ -149,7 +150,8 @@ type Outcome = schedule.Outcome
 //     if it had any.
 type GoTest = schedule.GoTest
 
-// Action is one event of a cluster. String formats it as a line of a Schedule.
+// Action is one step of a simulation, such as a tick, a message delivery or a crash. String formats it
+// as a line of a Schedule.
 //
 // Kind says which of the other fields are used:
 //   - Member is where the event happens. Target is another member.
@@ -184,7 +186,7 @@ type Cell = trace.Cell
 // https://github.com/raft/raft/blob/main/docs/core/contract.md.
 type Rule = cluster.Rule
 
-// Many, as a limit of a Budget, allows any number of events.
+// Many means "unlimited" in a field of [Budget]: that kind of event may happen any number of times.
 const Many = explore.Many
 
 // Model describes a search by Explore: a cluster, and how often each event may happen to it. A
@@ -285,15 +287,16 @@ type Budget = explore.Budget
 //   - Complete reports whether all states were visited and no rule was broken.
 type Exploration = explore.Exploration
 
-// Explore visits all states that a model can reach, breadth first, and makes all checks of safety
-// after every move. The result does not depend on the number of workers. Explore returns an error if
-// the model is invalid.
+// Explore is a model checker: it visits all cluster states that a model can reach, breadth first, and
+// checks all safety properties after every transition. The result does not depend on the number of
+// workers. Explore returns an error if the model is invalid.
 //
 // The search stops early if it reaches Model.MostStates, if ctx is done, or if a rule is broken. After
 // a broken rule, it still completes the current level of the breadth-first search.
 func Explore(ctx context.Context, m Model) (Exploration, error) { return explore.Explore(ctx, m) }
 
-// Models returns the models that come with the package. Each is explored within seconds.
+// Models returns the predefined scenarios for the model checker [Explore]. Each is explored within
+// seconds.
 func Models() []Model { return explore.Models() }
 
 // LargeModels returns the general-purpose models of [Models], with larger budgets. Together, they take

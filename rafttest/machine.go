@@ -71,7 +71,8 @@ type Machine[M replica.Machine[C, R], C, R any] struct {
 	// Seeds is the number of runs, by default 100. $RAFTTEST_SEEDS overrides it, for longer tests.
 	Seeds int
 
-	// Schedule, if set, makes Run repeat one run. Copy the value from the message of a failure.
+	// Schedule, if set, makes Run replay one recorded simulation instead of random ones. Copy the value from
+	// the message of a failure.
 	Schedule string
 
 	// Local names the fields of the state machine that may differ between members, such as caches and
@@ -80,8 +81,8 @@ type Machine[M replica.Machine[C, R], C, R any] struct {
 	Local []string
 }
 
-// MachineFailure describes a broken rule. The cause is a bug in the state
-// machine or in the library.
+// MachineFailure describes a violation of a correctness property (a [Rule]) that a [Machine] test found.
+// The cause is a bug in the state machine or in the library.
 type MachineFailure struct {
 	Rule   Rule
 	Detail string
@@ -89,7 +90,7 @@ type MachineFailure struct {
 	// Schedule is a value for Machine.Schedule that repeats the failure. It is "" if the failure was
 	// found without a cluster.
 	Schedule string
-	// Events is the number of events in the schedule.
+	// Events is the number of simulated events in the schedule that reproduces the failure.
 	Events int
 }
 
@@ -183,7 +184,8 @@ func (m Machine[M, C, R]) Simulate(seed uint64) (*MachineFailure, error) {
 	return m.inDir(func(test *machine.Test) *machine.Broken { return test.Simulate(seed) })
 }
 
-// Shrink searches for a shorter schedule that breaks the same rule, until ctx is done.
+// Shrink minimizes a failure: it searches for a shorter schedule (sequence of simulated events) that
+// violates the same rule, until ctx is done.
 func (m Machine[M, C, R]) Shrink(ctx context.Context, f *MachineFailure) (*MachineFailure, error) {
 	return m.inDir(func(test *machine.Test) *machine.Broken { return test.Shrink(ctx, (*machine.Broken)(f)) })
 }

@@ -48,8 +48,8 @@ type Program struct {
 	// default, a command is "key=value", and its response is ignored. A query is a key, and its response
 	// is the value, or empty.
 	//
-	// To read a write back, clients call Question with the number and the random numbers that Command got.
-	// So draw the key first in both.
+	// To read back a key that it wrote, a client calls Workload.Question with the same operation number and
+	// random sequence that Workload.Command got. So both functions should generate the key first.
 	Workload *Workload
 	// Seed is the seed of the first run.
 	Seed uint64
@@ -60,10 +60,11 @@ type Program struct {
 type Server struct {
 	// ID is the member's raft.Config.ID.
 	ID uint64
-	// Members has the addresses of the initial members, such as "member-1:7000". With Join, it also has this member.
-	// It is the same at each start.
+	// Members has the addresses of the initial members, such as "member-1:7000". If Join is set, it also has
+	// this member's address. It does not change across restarts.
 	Members map[uint64]string
-	// Join is set for a member that Process.Add will add. It must not bootstrap.
+	// Join is true if this member will be added to an existing cluster with Process.Add. Such a member must
+	// not bootstrap a cluster.
 	Join bool
 	// Listener accepts the connections to this member's address.
 	Listener net.Listener
@@ -72,12 +73,13 @@ type Server struct {
 	// FS is the server's disk. A power failure loses some or all of its unsynced data, including names
 	// whose directory was not synced. Its files also have the method Truncate(int64) error.
 	FS raftlog.FS
-	// Dir is the member's directory, on FS and on the real disk. Real files survive a power failure as they
-	// survive a kill, so their syncs are not tested.
+	// Dir is the path of the member's data directory, both on the simulated FS and on the real disk. Files
+	// on the real disk keep their unsynced data in a simulated power failure, so a missing sync of those
+	// files is not detected.
 	Dir string
-	// Watch is like the result of [Watch]: pass it your complete Config, just before you start the Node or
-	// RawNode. Without it, the contract is not checked, and faults cannot be timed to the member's Raft
-	// state.
+	// Watch enables checks that the member uses the Raft API correctly, like the function that [Watch]
+	// returns. Pass it your complete Config, just before you start the Node or RawNode. Without it, the
+	// contract is not checked, and faults cannot be timed to the member's Raft state.
 	Watch func(*raft.Config)
 	// Fail reports that the member has stopped with an error, which fails the run. It ignores nil, and any
 	// error after the member has crashed or was removed.
@@ -96,9 +98,11 @@ type Process struct {
 	// Operate is called at random times during a run. It may do what an operator would, such as transfer
 	// the leadership or demote a voter.
 	Operate func(ctx context.Context, r *rand.Rand)
-	// Add adds a member that was started with Server.Join. It is repeated, on any member, until it has taken effect.
+	// Add adds a member that was started with Server.Join. The test retries the call, on any member, until
+	// the membership change has taken effect.
 	Add func(ctx context.Context, id uint64, address string) error
-	// Remove removes a member, which may be the leader. It is repeated like Add.
+	// Remove removes a member, which may be the leader. The test retries the call, on any member, until the
+	// removal has taken effect.
 	Remove func(ctx context.Context, id uint64) error
 	// Closer must stop all goroutines of the member. It is also called after a crash, because goroutines
 	// cannot be killed. From the crash on, the member's writes, messages and responses are discarded.

@@ -20,11 +20,12 @@ import (
 // ErrPassed is returned by Report for a run in which no rule was broken.
 var ErrPassed = errors.New("rafttest: no rule was broken")
 
-// Failure is a run in which a rule was broken, and the files that show it.
+// Failure describes a simulated run that violated a [Rule], and lists the files that [Report] wrote for
+// debugging it.
 type Failure struct {
 	Result Result
-	// Recorded is the schedule of the whole run. Schedule is a short one that breaks the same
-	// rule. They are nil if no schedule repeats the failure.
+	// Recorded is the replayable list of all actions of the failed run. Schedule is a minimized version that
+	// violates the same rule. Both are nil if replaying does not reproduce the failure.
 	Recorded, Schedule *Schedule
 	// Files are the files that Report wrote.
 	Files []string

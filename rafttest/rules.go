@@ -60,7 +60,8 @@ const (
 	// Linearizability: the history of client operations is linearizable, that is, a single server could
 	// have given the same responses.
 	Linearizability Rule = cluster.Linearizability
-	// LeaderIsFollowed: a member follows a leader of its term that sends it a message (§5.2).
+	// LeaderIsFollowed: a member that receives a message from the leader of its term becomes that leader's
+	// follower (§5.2).
 	LeaderIsFollowed Rule = cluster.LeaderIsFollowed
 	// Loyalty: with check-quorum, a member that heard from its leader within the minimum election
 	// timeout grants no votes, unless that leader asked the candidate to campaign (thesis §4.2.3).
@@ -89,7 +90,7 @@ const (
 	// term. If the proposer applies an entry of a later term without having applied the proposal,
 	// no member ever applies the proposal.
 	BoundProposals Rule = cluster.BoundProposals
-	// Limits: messages, windows and queues respect the limits of Config.
+	// Limits: message sizes, in-flight appends and queues stay within the limits set in raft.Config.
 	Limits Rule = cluster.Limits
 	// Invariants: RawNode.CheckInvariants finds no fault.
 	Invariants Rule = cluster.Invariants

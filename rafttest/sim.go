@@ -13,7 +13,7 @@ import (
 // numbers. Equal Options give equal runs.
 type Sim struct{ inner *sim.Sim }
 
-// New prepares a run.
+// New creates a simulation with the given options. Call [Sim.Run] to run it.
 func New(o Options) (*Sim, error) {
 	inner, err := sim.New(o.internal())
 	if err != nil {
@@ -26,12 +26,12 @@ func New(o Options) (*Sim, error) {
 // them, in which the cluster must recover. The run ends at the first broken [Rule].
 func (s *Sim) Run() Result { return Result(s.inner.Run()) }
 
-// Result is the result of a run.
+// Result holds the outcome and the statistics of one simulated run.
 type Result struct {
 	Seed uint64
 	// Violation is the first broken rule. It is nil if the run passed or was stopped.
 	Violation *Violation
-	// Stopped: Pulse.Stop ended the run early.
+	// Stopped is true if the run was ended early by a call of [Pulse.Stop].
 	Stopped bool
 	// Undecided: it is unknown whether the responses to the clients were linearizable, because the check
 	// took longer than ten seconds. No rule is known to be broken.
@@ -65,7 +65,7 @@ func Trace(o Options) (Result, *trace.Trace, error) {
 
 // Options say what to simulate. All fields have defaults.
 type Options struct {
-	// Seed decides everything that is not set here.
+	// Seed determines all random choices of the run, including the options that are left unset.
 	Seed uint64
 	// Members is the initial number of members, 1 to 9; 0 means a random number.
 	Members int
@@ -137,10 +137,9 @@ type Faults struct {
 	// row. CrashAll stops all members at once. CrashMidway is the probability, for each write, that
 	// the member crashes before the write is complete.
 	Crash, CrashLoop, CrashAll, CrashMidway float64
-	// Pause suspends a member for a while.
+	// Pause is the rate at which members are temporarily suspended, as by a long garbage collection.
 	Pause float64
-	// OtherOptions is the share of restarts after which the member uses the opposite PreVote
-	// setting.
+	// OtherOptions is the fraction of restarts after which the member uses the opposite PreVote setting.
 	OtherOptions float64
 
 	// SlowDisk is the mean time of a write, SlowApply the mean time to apply a batch. If SlowDisk is
@@ -161,8 +160,8 @@ type Faults struct {
 	// at a time from then on, as if its caller were late.
 	TickPairs float64
 
-	// Change proposes configuration changes. Transfer moves leadership. Compact compacts logs. Poke
-	// makes members campaign or forget their leader.
+	// Change proposes configuration changes. Transfer moves leadership. Compact compacts logs. Poke makes
+	// members campaign or forget their leader. Each field is the rate of that operation.
 	Change, Transfer, Compact, Poke float64
 
 	// DropEpoch makes the transport clear the field Message.Epoch, as a transport that does not encode all
@@ -174,7 +173,8 @@ type Faults struct {
 // Validate returns an [OptionError] for the first rate that is out of range.
 func (f *Faults) Validate() error { return (*sim.Faults)(f).Validate() }
 
-// DrawFaults returns the default faults of a run with this seed. Change them to vary the run.
+// DrawFaults returns the random fault rates that a run with this seed uses by default. To vary the run,
+// modify them and set Options.Faults.
 func DrawFaults(seed uint64) *Faults { return (*Faults)(sim.DrawFaults(seed)) }
 
 // Pulse lets other goroutines watch and stop a run. The zero value is ready for use by one run.

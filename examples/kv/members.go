@@ -11,10 +11,10 @@ import (
 )
 
 var (
-	errUsedID     = errors.New("that id has been used: give each new member a new one")
+	errUsedID     = errors.New("that member id has been used before: give each new member a new id")
 	errNoMember   = errors.New("no such member")
-	errRemoveSelf = errors.New("a member cannot remove itself: ask another voter")
-	errNotLeader  = errors.New("this member no longer leads: repeat the request")
+	errRemoveSelf = errors.New("a member cannot remove itself: send the request to another voter")
+	errNotLeader  = errors.New("this member is no longer the leader: repeat the request")
 	errIncomplete = errors.New("the membership change is not complete: check that the members are running, and repeat the request")
 )
 

@@ -115,7 +115,7 @@ func parse(r *http.Request) (c Command, wait time.Duration, err error) {
 	case !validTTL || !validWait:
 		err = errors.New("ttl and wait must be durations such as 10s, up to 1h")
 	case tokenErr != nil:
-		err = errors.New("token must be the number that acquire has returned")
+		err = errors.New("the token parameter must be the number that the acquire request returned")
 	}
 	return c, wait, err
 }

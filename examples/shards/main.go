@@ -84,7 +84,7 @@ func (s *shards) serve(ctx context.Context, listen string) error {
 	case err = <-failed:
 	case err = <-s.ended:
 		if err != nil {
-			err = fmt.Errorf("no groups are left on this host: %w", err)
+			err = fmt.Errorf("no Raft groups are left on this host: %w", err)
 		} else {
 			log.Print("all groups have moved to other hosts")
 		}

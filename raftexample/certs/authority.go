@@ -84,6 +84,6 @@ func MemberOf(cert *x509.Certificate, cluster string) (uint64, error) {
 			return id, nil
 		}
 	}
-	return 0, fmt.Errorf("the certificate of %q names no member of cluster %q: a URI urn:%s{id} is missing",
+	return 0, fmt.Errorf("the certificate of %q names no member of cluster %q: it lacks the URI SAN urn:%s{id}",
 		cert.Subject.CommonName, cluster, prefix)
 }

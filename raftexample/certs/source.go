@@ -97,7 +97,7 @@ func VerifyMember(cs tls.ConnectionState, cluster string, id uint64) error {
 func checkMember(cert *x509.Certificate, cluster string, id uint64) error {
 	got, err := MemberOf(cert, cluster)
 	if err == nil && got != id {
-		err = fmt.Errorf("the certificate is that of member %d, not of %d", got, id)
+		err = fmt.Errorf("the peer's certificate is that of member %d, not of %d as expected", got, id)
 	}
 	return err
 }

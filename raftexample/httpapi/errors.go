@@ -139,7 +139,7 @@ func (h *Handler) refusal(r *http.Request, err error) (int, ErrorBody) {
 func (h *Handler) writeJSON(w http.ResponseWriter, status int, body any) {
 	data, err := json.Marshal(body)
 	if err != nil {
-		h.log.Error("response cannot be encoded", "err", err)
+		h.log.Error("cannot encode the HTTP response", "err", err)
 		w.WriteHeader(http.StatusInternalServerError)
 		return
 	}

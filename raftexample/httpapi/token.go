@@ -70,7 +70,7 @@ func ReadTokens(path string) ([]string, error) {
 	case len(tokens) == 0:
 		return nil, fmt.Errorf("%s holds no token", path)
 	case len(tokens) > maxTokens:
-		return nil, fmt.Errorf("%s holds %d tokens, and at most %d are valid at a time", path, len(tokens), maxTokens)
+		return nil, fmt.Errorf("%s holds %d tokens, but a token file may hold at most %d", path, len(tokens), maxTokens)
 	}
 	return tokens, nil
 }
@@ -107,7 +107,7 @@ func (t *Token) current() [maxTokens]access.Sum {
 	switch {
 	case err != nil && err.Error() != t.last:
 		t.last = err.Error()
-		t.log.Error("the token cannot be read, so the last valid one stays in use", "err", err)
+		t.log.Error("cannot reload the token file, so the last valid token stays in use", "err", err)
 	case err == nil && strings.Join(tokens, "\n") != t.last:
 		t.accept(tokens)
 		t.log.Info("reloaded the token file", "file", t.path, "valid", len(tokens))

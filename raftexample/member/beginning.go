@@ -125,7 +125,8 @@ func (m *Member) logWaiting(in *introduction) {
 		m.log.Warn("waiting for members that have a different cluster name: restart this member with their name in --cluster-name",
 			"cluster-name", m.cfg.ClusterName, "missing", in.silent, "why", in.why)
 	case len(in.silent) > 0:
-		m.log.Info("waiting until most of the other members know this new one", "missing", in.silent, "why", in.why)
+		m.log.Info("startup is waiting until most of the other members know this new one "+
+			"and have registered its data directory", "missing", in.silent, "why", in.why)
 	default:
 		m.log.Info("waiting for a running member to send the list of members")
 	}
@@ -154,7 +155,7 @@ func (in *introduction) missing() string {
 	if len(in.silent) == 0 {
 		return "this member is joining the cluster, and is waiting for a running member to send the list of members"
 	}
-	return fmt.Sprintf("this member is new, and is waiting for a majority of the others to register it: members %v have not yet", in.silent)
+	return fmt.Sprintf("this member is new, and is waiting for a majority of the others to register it: members %v have not done so", in.silent)
 }
 
 // welcomed records the answers to an introduction. It returns an error if this member must not start.

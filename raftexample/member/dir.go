@@ -50,7 +50,7 @@ func OnlyDir(dir string) (string, error) {
 	}
 	switch len(found) {
 	case 0:
-		return "", fmt.Errorf("%s holds no data of a member: file %s is missing", dir, identityFile)
+		return "", fmt.Errorf("directory %s holds no data of a member: file %s is missing", dir, identityFile)
 	case 1:
 		return found[0], nil
 	}

@@ -25,13 +25,13 @@ const (
 func (m *Member) listen(ctx context.Context) (err error) {
 	if m.peerListener == nil {
 		if m.peerListener, err = m.listenAt(ctx, m.cfg.PeerAddr, "--listen-peer"); err != nil {
-			return fmt.Errorf("address for peers: %w", err)
+			return fmt.Errorf("cannot listen on the address for peers: %w", err)
 		}
 		m.warnIfHidden()
 	}
 	if m.clientListener == nil {
 		if m.clientListener, err = m.listenAt(ctx, m.cfg.ClientAddr, "--listen-client"); err != nil {
-			return fmt.Errorf("address for clients: %w", err)
+			return fmt.Errorf("cannot listen on the address for clients: %w", err)
 		}
 	}
 	if !m.cfg.Insecure {

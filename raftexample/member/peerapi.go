@@ -202,7 +202,7 @@ func (c *peerClient) anyMembership(ctx context.Context, peers []raftnode.Member,
 			answers <- answer{members, err}
 		}()
 	}
-	err := errors.New("no peer is known to ask for the member list")
+	err := errors.New("cannot fetch the member list: no peer is known")
 	for range peers {
 		a := <-answers
 		if a.err == nil || errors.Is(a.err, raftnode.ErrRemoved) {

@@ -303,7 +303,7 @@ func (m *Member) handOverForRoom(ctx context.Context, voters []raftnode.Member, 
 		}
 		m.log.Warn("the disk is nearly full: transferring leadership to another member", "to", p.ID)
 		if err := m.node.TransferLeader(ctx, p.ID); err != nil {
-			m.log.Warn("leadership was not handed over", "to", p.ID, "why", err)
+			m.log.Warn("leadership was not handed over: the transfer failed", "to", p.ID, "why", err)
 		}
 		return
 	}

@@ -66,7 +66,7 @@ func (m *Member) handOver() {
 	ctx, cancel := context.WithTimeout(context.Background(), handoverWait)
 	defer cancel()
 	if err := m.node.Handover(ctx); err != nil {
-		m.log.Warn("leadership was not handed over", "err", err)
+		m.log.Warn("leadership was not handed over to another member before shutdown", "err", err)
 	}
 }
 

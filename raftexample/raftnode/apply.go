@@ -76,7 +76,7 @@ func mergeItems(items []applyItem) []applyItem {
 // adoptSnapshot is called after Save has installed a snapshot. It updates the parts of this member
 // that depend on the state machine, and acknowledges the snapshot to raft.
 func (n *Node) adoptSnapshot(meta *raftpb.SnapshotMetadata, trim *trimmer) error {
-	n.log.Info("caught up by a snapshot", "index", meta.GetIndex(), "term", meta.GetTerm())
+	n.log.Info("installed a snapshot from the leader", "index", meta.GetIndex(), "term", meta.GetTerm())
 	if err := n.updatePeers(); err != nil {
 		return err
 	}

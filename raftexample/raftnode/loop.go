@@ -202,7 +202,7 @@ func (n *Node) send(msgs []*raftpb.Message) {
 func (n *Node) sendSnapshot(m *raftpb.Message) {
 	state, err := n.cfg.Machine.OpenSnapshot()
 	if err != nil {
-		n.log.Warn("snapshot cannot be read", "to", m.To, "err", err)
+		n.log.Warn("cannot open a snapshot to send to a follower", "to", m.To, "err", err)
 		n.raft.ReportSnapshot(m.To, raft.SnapshotFailure)
 		return
 	}

@@ -105,7 +105,7 @@ func (n *Node) neverRemoved(id uint64) error {
 // from that of the other members.
 func checkURL(members []Member, id uint64, peerURL string) error {
 	if peerURL == "" {
-		return fmt.Errorf("%w: member %d is new: the body must hold its peer URL", ErrInvalid, id)
+		return fmt.Errorf("%w: member %d is new: the request body must hold its peer URL", ErrInvalid, id)
 	}
 	if err := CheckPeerURL(peerURL); err != nil {
 		return err

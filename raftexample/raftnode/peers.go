@@ -80,7 +80,7 @@ func (p *peers) add(m kvstore.Member) {
 	// The new URL is already committed, so it cannot be refused here. If the transport does not
 	// accept it, the member stays unreachable until its URL is changed again.
 	if err := p.transport.AddPeer(m.ID, m.URL); err != nil {
-		p.log.Error("member cannot be reached", "member", m.ID, "url", m.URL, "err", err)
+		p.log.Error("cannot add a member to the transport, so it is unreachable", "member", m.ID, "url", m.URL, "err", err)
 	}
 }
 

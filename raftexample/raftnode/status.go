@@ -19,7 +19,7 @@ func (n *Node) Members() []Member {
 			urls[m.ID] = m.URL
 		}
 	} else {
-		n.log.Warn("peer URLs cannot be read", "err", err)
+		n.log.Warn("cannot read the members' peer URLs", "err", err)
 	}
 	members := []Member{}
 	add := func(ids []uint64, role Role) {

@@ -45,7 +45,7 @@ func CheckPeerURL(raw string) error {
 		return fmt.Errorf("%w: peer URL %q: only scheme, host and port may be given", ErrInvalid, raw)
 	}
 	if port, err := strconv.ParseUint(u.Port(), 10, 16); err != nil || port == 0 {
-		return fmt.Errorf("%w: peer URL %q: a port is a number from 1 to 65535", ErrInvalid, raw)
+		return fmt.Errorf("%w: peer URL %q: the port must be a number from 1 to 65535", ErrInvalid, raw)
 	}
 	if unspecified(u.Hostname()) {
 		return fmt.Errorf("%w: peer URL %q: %w: give the name or address at which the others reach this member", ErrInvalid, raw, ErrUnspecified)

@@ -99,7 +99,7 @@ func openNumbers(key, record []byte, numbers ...*uint64) error {
 		return err
 	}
 	if len(payload) != 8*len(numbers) {
-		return fmt.Errorf("the record has %d bytes, not %d", len(payload), 8*len(numbers))
+		return fmt.Errorf("the stored record has %d bytes, expected %d", len(payload), 8*len(numbers))
 	}
 	for i, n := range numbers {
 		*n = binary.LittleEndian.Uint64(payload[8*i:])

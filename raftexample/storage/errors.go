@@ -21,9 +21,9 @@ var (
 	// ErrClosed: the Store, or the View, is closed.
 	ErrClosed = errors.New("storage: closed")
 	// ErrInvalid: the call violates a rule of this package or of Raft. Nothing was written.
-	ErrInvalid = errors.New("storage: invalid call")
+	ErrInvalid = errors.New("storage: invalid arguments or order of calls")
 	// ErrNotStaged: Save got a snapshot whose contents Stage has not stored. Nothing was written.
-	ErrNotStaged = errors.New("storage: the content of the snapshot is missing")
+	ErrNotStaged = errors.New("storage: the snapshot cannot be installed, because its data has not been staged")
 	// ErrBusy: another snapshot is being staged; try again later.
 	ErrBusy = errors.New("storage: another snapshot is being staged")
 	// ErrNotFound: the state machine does not have the key.

@@ -216,13 +216,13 @@ func (w *write) committed() uint64 { return max(w.hard.GetCommit(), w.applied.in
 func (w *write) contradiction() error {
 	switch {
 	case w.applied.index < w.start:
-		return fmt.Errorf("the log is compacted up to index %d, but only %d is applied", w.start, w.applied.index)
+		return fmt.Errorf("the log is compacted up to index %d, but only %d is applied to the state machine", w.start, w.applied.index)
 	case w.applied.index > 0 && w.hard == nil:
 		return fmt.Errorf("entry %d is applied, but there is no hard state", w.applied.index)
 	case w.committed() > w.last:
 		return fmt.Errorf("entry %d is committed, but the log ends at %d", w.committed(), w.last)
 	case w.hard != nil && w.lastTerm > w.hard.GetTerm():
-		return fmt.Errorf("the log has term %d, but the hard state only %d", w.lastTerm, w.hard.GetTerm())
+		return fmt.Errorf("the last log entry has term %d, which is higher than the hard state's term %d", w.lastTerm, w.hard.GetTerm())
 	}
 	return nil
 }
@@ -236,7 +236,7 @@ func (s *Store) Compact(index uint64) error {
 	}
 	defer s.closeMu.RUnlock()
 	if applied := s.Applied(); index > applied {
-		return fmt.Errorf("storage: compact to %d: only %d is applied: %w", index, applied, raft.ErrUnavailable)
+		return fmt.Errorf("storage: cannot compact up to index %d: the applied index is only %d: %w", index, applied, raft.ErrUnavailable)
 	}
 	if err := s.flushState(index); err != nil {
 		return err

@@ -41,8 +41,8 @@ type FS struct {
 	// SyncDir and Lock. If it returns an error, such as syscall.EMFILE, the operation fails without
 	// an effect, and Fault is not called. Do not change OpenFault while the FS is in use.
 	OpenFault func(name string) error
-	// ReadFault, if set, is called before each ReadAt and Size. If it returns an error, the call fails;
-	// a failed ReadAt still returns the first half of its data. So io.EOF makes a short read. Do not
+	// ReadFault, if set, is called before each ReadAt and Size. If it returns an error, the call fails; a
+	// failed ReadAt still returns the first half of its data. Return io.EOF to simulate a short read. Do not
 	// change ReadFault while the FS is in use.
 	ReadFault func(name string) error
 

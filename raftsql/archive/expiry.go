@@ -110,7 +110,7 @@ func (u *uploader) expire(ctx context.Context, known *ages) error {
 			return nil
 		}
 		return fmt.Errorf("cannot delete expired archive objects, "+
-			"because the database copy that supersedes them failed verification: %w", err)
+			"because the database copy that supersedes them could not be read and verified: %w", err)
 	}
 	var failure error
 	started := false

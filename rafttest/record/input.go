@@ -64,9 +64,10 @@ func (k Kind) isInput() bool { return k >= KindStart && k < numKinds }
 // Input is one recorded call of a RawNode method, with its arguments.
 type Input struct {
 	Kind Kind
-	// Config is the argument of KindStart, without Storage, Rand, Yield and Logger.
+	// Config is the configuration with which the member was started (KindStart), without Storage, Rand,
+	// Yield and Logger.
 	Config *raft.Config
-	// Peers is the argument of KindBootstrap.
+	// Peers is the argument of a recorded Bootstrap call (KindBootstrap).
 	Peers []raft.Peer
 	// Ticks is the number of successive calls of Tick, or the argument of TickN or Skip.
 	Ticks int

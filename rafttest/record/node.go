@@ -224,7 +224,8 @@ func (n *Node) ReleaseMemory() { n.rn.ReleaseMemory() }
 // BasicStatus returns the part of Status that needs no allocation; see RawNode.BasicStatus.
 func (n *Node) BasicStatus() raft.BasicStatus { return n.rn.BasicStatus() }
 
-// NeedsAckAppend reports whether anything waits for AckAppend; see RawNode.NeedsAckAppend.
+// NeedsAckAppend reports whether the next AckAppend would unblock any messages or entries; see
+// RawNode.NeedsAckAppend.
 func (n *Node) NeedsAckAppend() bool { return n.rn.NeedsAckAppend() }
 
 // WithProgress calls visit with a leader's view of each member; see RawNode.WithProgress.

@@ -12,8 +12,8 @@ import (
 
 // Step is one input of a recording, and its effect on the member.
 type Step struct {
-	// Life is the number of starts of the member so far. Number is the number of inputs so far.
-	// Both include this input.
+	// Life counts how often the member has been started so far in the recording, and Number counts the
+	// recorded calls so far. Both include this call.
 	Life, Number int
 	Input
 
@@ -36,8 +36,8 @@ type Step struct {
 
 // Result summarizes a recording.
 type Result struct {
-	// Lives counts the starts, and Inputs the inputs. Up to 255 successive ticks count as one
-	// input.
+	// Lives is the number of times that the member was started in the recording, and Inputs is the number of
+	// recorded calls. Up to 255 successive ticks count as one input.
 	Lives, Inputs int
 	// Verified is the number of recorded results that the replay has reproduced.
 	Verified int
@@ -50,7 +50,7 @@ type Result struct {
 
 // DifferenceError says that the member behaves differently from the recording.
 type DifferenceError struct {
-	// Step is the first input whose effect differs.
+	// Step is the first replayed call whose effect differs from the recording.
 	Step Step
 	// Detail is a sentence that describes the difference.
 	Detail string

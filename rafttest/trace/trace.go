@@ -29,7 +29,7 @@ type Trace struct {
 	Violation *Violation `json:"violation,omitempty"`
 }
 
-// Field is a name with a value, both as text.
+// Field is a name and a value, both as text: one setting or result in Trace.Info.
 type Field struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`
@@ -87,7 +87,7 @@ type Event struct {
 
 // State is the visible state of a member.
 type State struct {
-	// Up: the member runs. Paused: it is suspended.
+	// Up is true if the member is running. Paused is true if it is suspended.
 	Up     bool `json:"up"`
 	Paused bool `json:"paused,omitempty"`
 	// Role is follower, pre-candidate, candidate or leader.
@@ -122,7 +122,7 @@ type Entry struct {
 // Fate says what became of a message: whether it arrived or was lost.
 type Fate string
 
-// The fates of messages.
+// These are the possible outcomes of sending a message.
 const (
 	Pending   Fate = "pending"   // the message was still on its way when the run ended
 	Delivered Fate = "delivered" // the message arrived
@@ -130,7 +130,7 @@ const (
 	Refused   Fate = "refused"   // the receiver was down or has refused the message
 )
 
-// Message is one message. If the network makes a copy, the copy is a separate Message.
+// Message is one Raft message in a trace. If the network duplicates it, the copy is a separate Message.
 type Message struct {
 	From uint64 `json:"from"`
 	To   uint64 `json:"to"`

@@ -14,7 +14,8 @@ import (
 // grace is how long a caller waits for SQLite to notice an interrupt. Some of its functions never look.
 const grace = 200 * time.Millisecond
 
-var errReadOnly = fmt.Errorf("raftsql: cannot write in a read-only transaction (DB.Read or TxOptions.ReadOnly): %w", sqlite3.READONLY)
+var errReadOnly = fmt.Errorf("raftsql: cannot write in a read-only transaction "+
+	"(such as DB.Read or TxOptions.ReadOnly): %w", sqlite3.READONLY)
 
 // limits interrupt a statement. SQLite calls Err every 1,000 steps.
 type limits struct {

@@ -167,7 +167,8 @@ func (h *hold) finish(ctx context.Context) (changed bool, err error) {
 	committed := h.conn.files.main.committed
 	h.drain(ctx)
 	if h.conn.broken {
-		unread := errors.New("raftsql: the transaction was rolled back, because its open rows could not be read: close them first")
+		unread := errors.New("raftsql: the transaction was rolled back, because the rest of an open sql.Rows could not be read: " +
+			"close all Rows before you commit")
 		err = interruption{cmp.Or(h.turnErr(), ctx.Err(), unread)}
 	} else if committed {
 		changed = h.view.Changed()

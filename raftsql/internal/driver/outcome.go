@@ -57,7 +57,8 @@ func outcome(left effects, err error) error {
 			"had committed: %w", err))
 	case errors.Is(err, replica.ErrUnknownOutcome):
 	case left.temporary:
-		err = turn.UnknownOutcome(fmt.Errorf("raftsql: the database is unchanged, but temporary tables may keep their changes: %w", err))
+		err = turn.UnknownOutcome(fmt.Errorf("raftsql: the call was interrupted; the database is unchanged, "+
+			"but temporary tables may keep their changes: %w", err))
 	case isInterruption(err):
 		err = turn.NoEffect(err)
 	}

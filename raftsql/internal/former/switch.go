@@ -163,7 +163,7 @@ func (x *Executor) explain(ctx context.Context, c *state.Catalog, why string) {
 	engine.Pause(ctx, 2*time.Second)
 }
 
-var errNoRoom = errors.New("the switch needs room")
+var errNoRoom = errors.New("the database format upgrade needs free disk space")
 
 // requireRoom checks all members. Each gets the database into its log, a snapshot file and its pages. The leader also
 // keeps the copy that it sends.
@@ -176,7 +176,7 @@ func (x *Executor) requireRoom(ctx context.Context) error {
 	for _, m := range own.Members {
 		i := slices.IndexFunc(answers, func(s replica.Status) bool { return s.ID == m.ID })
 		if i < 0 {
-			return fmt.Errorf("%w, and member %s does not say how much it has", errNoRoom, m.Address)
+			return fmt.Errorf("%w, and member %s did not report its free disk space", errNoRoom, m.Address)
 		}
 		needed := 3*size + size/4 + 16<<20
 		if m.ID == own.ID {
@@ -189,7 +189,7 @@ func (x *Executor) requireRoom(ctx context.Context) error {
 	return nil
 }
 
-var errInterrupted = errors.New("a member has failed during the switch")
+var errInterrupted = errors.New("a member has failed during the database format upgrade")
 
 func (x *Executor) attempt(ctx context.Context) error {
 	if err := x.requireRoom(ctx); err != nil {

@@ -152,7 +152,7 @@ func (m Migrations) applyHarmless(tx *sql.Tx, i int) error {
 	const recorded = 1 // the row that records the migration
 	changedRows := after > before+recorded
 	if err == nil && (changedRows || driver.HasWord(Up(m[i]), "DROP")) {
-		err = fmt.Errorf("migration %d changes or drops rows, and the database may have run it before", i+1)
+		err = fmt.Errorf("refusing to run migration %d: it changes or drops rows, and the database may have run it before", i+1)
 	}
 	if err != nil {
 		return fmt.Errorf("%w. %s", err, sayVersion)

@@ -36,11 +36,11 @@ func check(ctx context.Context, script string) error {
 		_, err := translate(s.Text)
 		err = cmp.Or(err, ctx.Err())
 		if err != nil {
-			return fmt.Errorf("line %d: %w. Nothing has run", s.Line, err)
+			return fmt.Errorf("line %d: %w. No statement was executed", s.Line, err)
 		}
 	}
 	if s.Began != 0 {
-		return fmt.Errorf("line %d: this transaction has no end: add COMMIT or ROLLBACK. Nothing has run", s.Began)
+		return fmt.Errorf("line %d: this transaction has no end: add COMMIT or ROLLBACK. No statement was executed", s.Began)
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ func remedy(err error) string {
 	case "PermanentRedirect", "AuthorizationHeaderMalformed", "IllegalLocationConstraintException", "InvalidRegionName":
 		return "set AWS_REGION to the region of the bucket"
 	case "RequestTimeTooSkewed", "ExpiredRequest":
-		return "correct this server's clock"
+		return "correct the local system clock"
 	case "InvalidObjectState":
 		return "restore the objects from cold storage"
 	case "QuotaExceeded", "XMinioStorageFull":

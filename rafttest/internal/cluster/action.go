@@ -25,7 +25,7 @@ const (
 	ActDeliver
 	// ActDrop drops Message.
 	ActDrop
-	// ActDuplicate copies Message.
+	// ActDuplicate duplicates Message in the network, so that it can be delivered twice.
 	ActDuplicate
 	// ActWrite completes the N oldest pending writes of Member, and so makes them durable.
 	ActWrite

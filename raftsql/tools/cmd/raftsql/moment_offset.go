@@ -36,7 +36,7 @@ func checkOffset(text string, offset time.Duration) error {
 	case signAfterDay.MatchString(text):
 		return fmt.Errorf("the part after the date could be a time of day or a UTC offset: %w", errTime)
 	case !isZoneOffset(offset):
-		return fmt.Errorf("invalid UTC offset: no zone has it. Give a single point in time, and %w", errTime)
+		return fmt.Errorf("invalid time: no zone has that UTC offset. Give a single point in time, not a range, and %w", errTime)
 	case mayBeRange(text):
 		return errors.New("the part after the hyphen could be a second time or a UTC offset: give a single point in time, " +
 			"or write the offset like UTC-05:00")

@@ -161,7 +161,8 @@ func (s *session) sendScript(ctx context.Context, script string) (*shell.Answer,
 	err = flags.Post(ctx, member, "shell", query, strings.NewReader(script), &a)
 	refusal, refused := errors.AsType[*admin.Error](err)
 	if refused && refusal.Code == admin.CodeNotFound {
-		return nil, fmt.Errorf("%s runs a version without the shell: upgrade it, or give the URL of another member", member.URL)
+		return nil, fmt.Errorf("%s runs a raftsql version without the shell feature: upgrade it, "+
+			"or give the URL of another member", member.URL)
 	}
 	if err != nil && !s.write {
 		return nil, errors.New(err.Error()) // a read has no unknown outcome

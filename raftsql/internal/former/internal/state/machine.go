@@ -152,7 +152,8 @@ func (m *Machine) repeatBatch() {
 	}
 	for i := range m.batch {
 		if r := m.attempt(&m.batch[i]); r.Err != nil && m.failure == nil {
-			m.failure = fmt.Errorf("the command %q has succeeded, but failed when it was repeated in the same state: %w", m.batch[i].Name, r.Err)
+			m.failure = fmt.Errorf("the command %q succeeded at first, "+
+				"but failed when it was run again on the same database state: %w", m.batch[i].Name, r.Err)
 		}
 	}
 	_ = m.Commit(m.index - 1) // the next Commit returns the error again
