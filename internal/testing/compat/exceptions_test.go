@@ -27,6 +27,8 @@ type exception struct {
 
 func (e exception) isFile() bool { return strings.HasSuffix(e.test, "_test.go") }
 
+func (e exception) isRewording() bool { return strings.HasPrefix(e.reason, "wording:") && e.from != "" }
+
 // isWorkload reports whether it names a seed or a kind of workloads. Those vary by chance, so the line never counts as stale.
 func (e exception) isWorkload() bool {
 	top, _, below := strings.Cut(e.test, "/")
@@ -92,13 +94,41 @@ func (tr tree) testWith(t *testing.T, dir string, list []exception, flags ...str
 
 // stale returns the exceptions without which their tests neither fail nor hang.
 func (tr tree) stale(t *testing.T, dir string, list []exception) (stale []exception) {
+	needed := tr.neededRewordings(t, dir, list)
 	for i, e := range list {
+		if slices.Contains(needed, e) {
+			continue
+		}
 		others := slices.Concat(list[:i], list[i+1:])
 		if tr.testWith(t, dir, others, "-timeout=1m", "-run="+exactly(tr.testsOf(t, dir, e)...)).passed {
 			stale = append(stale, e)
 		}
 	}
 	return stale
+}
+
+// neededRewordings returns the rewordings whose old text is in the tests, and whose test fails without all rewordings.
+// A release may have a hundred of them, and compiling the tests for each would take too long.
+func (tr tree) neededRewordings(t *testing.T, dir string, list []exception) []exception {
+	var source strings.Builder
+	for _, name := range glob(t, tr.path(dir, "*_test.go")) {
+		source.WriteString(read(t, name))
+	}
+	var rewordings, others []exception
+	var tests []string
+	for _, e := range list {
+		if e.isRewording() && strings.Contains(source.String(), e.from) {
+			rewordings = append(rewordings, e)
+			tests = append(tests, e.test)
+		} else {
+			others = append(others, e)
+		}
+	}
+	if len(rewordings) == 0 {
+		return nil
+	}
+	without := tr.testWith(t, dir, others, "-timeout=3m", "-run="+exactly(tests...))
+	return slices.DeleteFunc(rewordings, func(e exception) bool { return without.ends[e.test] != "fail" })
 }
 
 func (tr tree) testsOf(t *testing.T, dir string, e exception) (names []string) {
@@ -126,6 +156,18 @@ func TestExceptionsAreWellFormed(t *testing.T) {
 		_, err := parseException(line)
 		assert.ErrorContains(t, err, says, line)
 	}
+}
+
+func TestRewordingsMustBeNeeded(t *testing.T) {
+	tier.Long(t)
+	tr := sample(t, `t.Run("b", (*testing.T).Fail); t.Run("c", func(t *testing.T) { t.Log("old") })`)
+	const reason = "wording: why"
+	needed := []exception{{test: "TestA/b", reason: reason, from: "Fail", to: "Helper"}}
+	needless := []exception{
+		{test: "TestA/b", reason: reason, from: "missing", to: "new"},
+		{test: "TestA/c", reason: reason, from: "old", to: "new"},
+	}
+	assert.Equal(t, needless, tr.stale(t, "p", slices.Concat(needed, needless)))
 }
 
 func TestExceptionsMustBeNeeded(t *testing.T) {
