@@ -84,7 +84,8 @@ func (r *raft) campaignRefused(err error) {
 			remedy = "connect a member that has the missing entries; if the cluster was forced to continue " +
 				"without them, store this member's HardState with CatchUp 0"
 		}
-		r.logger().Error("this voter has no contact with a leader, and may not campaign", "err", err, "remedy", remedy,
+		r.logger().Error("this voter has no contact with a leader, and may not campaign (it is not allowed to start an "+
+			"election)", "err", err, "remedy", remedy,
 			"term", r.term, "applied", r.log.applied, "last", r.log.last(), "catch_up", r.hardState().catchUp)
 	}
 	r.setStalls(&s)

@@ -41,7 +41,8 @@ func (f *listFlag) Set(list string) error {
 // clusterFlag is a list of members: 1=http://host:12379,2=http://...
 type clusterFlag struct{ members []raftnode.Member }
 
-var errNotUTF8 = errors.New("the member list is not valid UTF-8: if it comes from a file, save that file as UTF-8, or type the list")
+var errNotUTF8 = errors.New("the member list is not valid UTF-8: type the list by hand, or save the file that it comes " +
+	"from as UTF-8")
 
 var blanksAroundEqual = regexp.MustCompile(`\s*=\s*`)
 

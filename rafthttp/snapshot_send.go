@@ -162,7 +162,8 @@ func (t *Transport) sendSnapshot(ctx context.Context, p *peer, out outgoingSnaps
 	}
 	c, err := t.dial(ctx, p, hello{kind: kindSnapshot, bodyIsData: bodyIsData})
 	if refused, ok := errors.AsType[*RefusedError](err); ok && refused.Reason == ReasonVersion {
-		return fmt.Errorf("%w for this peer: the snapshot does not fit into a message, and the peer's version does not support larger ones: %w", ErrTooLarge, err)
+		return fmt.Errorf("%w for this peer: the snapshot was not sent, because snapshots for this peer must fit into one "+
+			"message (the peer's version does not support larger ones): %w", ErrTooLarge, err)
 	}
 	if err != nil {
 		return err
@@ -248,7 +249,7 @@ func (s *snapshotSender) sendBody(body io.Reader) (size int64, err error) {
 		case err != nil:
 			return size, fmt.Errorf("rafthttp: reading the snapshot's body: %w", err)
 		case size > s.p.t.cfg.MaxSnapshotSize:
-			return size, fmt.Errorf("%w: the snapshot's body is over the limit of %d (MaxSnapshotSize)", ErrTooLarge, s.p.t.cfg.MaxSnapshotSize)
+			return size, fmt.Errorf("%w: the snapshot's body is over the limit of %d bytes (MaxSnapshotSize)", ErrTooLarge, s.p.t.cfg.MaxSnapshotSize)
 		case n == 0:
 			return size, nil
 		}

@@ -76,8 +76,8 @@ func (a *addedConfs) outdatesSnapshot(index uint64) bool {
 // warnOfMissingConf reports a snapshot without a configuration. The log cannot refuse it, because a
 // program that keeps its configuration elsewhere makes the same calls.
 func (l *Log) warnOfMissingConf(r *record) {
-	l.opts.Logger.Warn("A snapshot has no configuration, so the member cannot restart from it "+
-		"unless the application supplies one",
+	l.opts.Logger.Warn("A snapshot has no configuration (ConfState): to restart the member from this snapshot, the "+
+		"application must supply the configuration",
 		"group", r.group, "index", r.snapshot.Metadata.Index,
 		"remedy", "pass CreateSnapshot the ConfState that ApplyConfChange returned last")
 }

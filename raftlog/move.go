@@ -102,7 +102,8 @@ func (l *Log) addOwnRecords(size int) error {
 // postponeMoving gives up the copying after a failed read. The oldest file stays, and the copying
 // starts again when the log begins its next file.
 func (l *Log) postponeMoving(why error) {
-	l.opts.Logger.Error("The Raft log cannot read its oldest file to reclaim its disk space, and grows until the read succeeds",
+	l.opts.Logger.Error("The Raft log cannot read its oldest file, so that file's disk space cannot be reclaimed; the log "+
+		"grows until a retry succeeds",
 		"dir", l.dir, "error", why)
 	l.ownBatch.Reset()
 	l.moving = moving{}

@@ -8,7 +8,7 @@ import (
 	"os"
 )
 
-var errReadOnly = errors.New("raftlog: the log was opened with Options.ReadOnly")
+var errReadOnly = errors.New("raftlog: cannot write: the log was opened with Options.ReadOnly")
 
 // readWhole finds the same records as Open would. It leaves an interrupted write in its file.
 func (l *Log) readWhole() error {

@@ -37,8 +37,8 @@ type unnamedFile struct {
 	btrfs bool
 }
 
-var errNoReserve = fmt.Errorf("the file system needs %d MiB of free space, "+
-	"because it may be copy-on-write, so that even overwrites need space: %w", 2*reserveSize>>20, syscall.ENOSPC)
+var errNoReserve = fmt.Errorf("the file system needs %d MiB of free space as a reserve (it may be copy-on-write, where "+
+	"even overwriting a file takes new space): %w", 2*reserveSize>>20, syscall.ENOSPC)
 
 func (f unnamedFile) allocate() error {
 	// XFS would take the remaining room before it fails. btrfs does not, and reports freed room late.

@@ -105,7 +105,8 @@ func (db *DB) cutLog(ctx context.Context) {
 	}
 }
 
-var errSuspended = errors.New("raftsql: page replication is suspended while the cluster uses the format of version 0.4")
+var errSuspended = errors.New("raftsql: replication of database pages is suspended while the cluster uses the format of" +
+	" version 0.4, which replicates commands")
 
 // awaitPages waits for the migrations. It returns errSuspended as soon as the engine is suspended.
 func (db paged) awaitPages(ctx context.Context) error {

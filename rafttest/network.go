@@ -163,9 +163,13 @@ func (n *Network) Disk(id uint64) *memfs.FS {
 	return s.disk
 }
 
-// Run starts a process on the server of a member, and returns the error of open. The function open
-// passes the Config to replica.Open or replica.NewHost, and returns the result. Stop, Kill, Crash and
-// the end of the test close that result. The functions in configure apply after those of NewNetwork.
+// Run starts your application on the simulated server of member id. You supply the startup code as
+// the function open, which should pass the Config that it receives to replica.Open or replica.NewHost,
+// and return the resulting member or host. If open fails, Run returns that error. Otherwise, the member
+// or host is closed by Stop, Kill or Crash, or at the end of the test.
+//
+// Before open is called, the Config is adjusted first by the functions given to NewNetwork, and then by
+// those in configure. Run fails the test if the member is already running.
 func (n *Network) Run(id uint64, open func(replica.Config) (io.Closer, error), configure ...func(*replica.Config)) error {
 	n.t.Helper()
 	s := n.server(id)

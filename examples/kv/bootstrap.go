@@ -62,8 +62,8 @@ func (n *node) discover(ctx context.Context) (*identity, error) {
 			return self, err
 		}
 		if attempt%100 == 10 {
-			n.logger.Warn("the data directory is empty: waiting for a member of a running cluster, "+
-				"or for a majority started with the same -members to bootstrap a new one",
+			n.logger.Warn("the data directory is empty: waiting for other members. This member joins a running cluster once one "+
+				"responds, or bootstraps a new cluster once a majority has started with the same -members",
 				"id", n.id, "members", n.members)
 		}
 		if err := sleep(ctx, tick); err != nil {
@@ -79,8 +79,8 @@ func (n *node) decide(peers []peerStatus) (*identity, error) {
 	agreeing := 1 // this member
 	for _, peer := range peers {
 		if peer.knowsDataOf(n.id) {
-			return nil, fmt.Errorf("%w: the data directory is empty, but member %d knows that member %d has run before: "+
-				"check -dir, or remove this member and add one with a new id", raft.ErrDataLoss, peer.ID, n.id)
+			return nil, fmt.Errorf("%w: the data directory is empty, but member %d knows that member %d has run before: check "+
+				"-dir. If the data is lost, remove this member and add one with a new id", raft.ErrDataLoss, peer.ID, n.id)
 		}
 		if peer.hasSeenElection() {
 			clusterExists = true

@@ -79,7 +79,8 @@ func (t *tunnel) Dial(ctx context.Context, address string) (net.Conn, error) {
 	}
 	if string(answer) != upgradeAnswer {
 		_ = conn.Close()
-		return nil, errors.Join(fmt.Errorf("%s is not a cluster member, or its -tls differs from this member's: it responded with %q",
+		return nil, errors.Join(fmt.Errorf("%s is not a cluster member, or its -tls differs from this member's: the handshake"+
+			" response was %q",
 			address, bytes.TrimRight(answer, "\x00")), err)
 	}
 	return conn, nil

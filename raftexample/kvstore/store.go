@@ -129,11 +129,12 @@ func encodeValue(revision uint64, data []byte) []byte {
 
 func decodeValue(record []byte) (Value, error) {
 	if len(record) == 0 || record[0] != valueVersion {
-		return Value{}, fmt.Errorf("kvstore: stored value of %d bytes does not have format version %d", len(record), valueVersion)
+		return Value{}, fmt.Errorf("kvstore: stored value of %d bytes does not have format version %d: the value is corrupt, "+
+			"or in an unknown format", len(record), valueVersion)
 	}
 	revision, n := binary.Uvarint(record[1:])
 	if n <= 0 {
-		return Value{}, fmt.Errorf("kvstore: stored value of %d bytes has no revision", len(record))
+		return Value{}, fmt.Errorf("kvstore: stored value of %d bytes has no revision, so it is corrupt", len(record))
 	}
 	return Value{Data: record[1+n:], Revision: revision}, nil
 }

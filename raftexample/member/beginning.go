@@ -122,11 +122,12 @@ func (m *Member) awaitAdmission(ctx context.Context) error {
 func (m *Member) logWaiting(in *introduction) {
 	switch {
 	case errors.Is(in.why, errOtherCluster):
-		m.log.Warn("waiting for members that have a different cluster name: restart this member with their name in --cluster-name",
+		m.log.Warn("waiting for members that have a different cluster name: to join them, restart this member with "+
+			"--cluster-name set to their cluster's name",
 			"cluster-name", m.cfg.ClusterName, "missing", in.silent, "why", in.why)
 	case len(in.silent) > 0:
-		m.log.Info("startup is waiting until most of the other members know this new one "+
-			"and have registered its data directory", "missing", in.silent, "why", in.why)
+		m.log.Info("startup is waiting until most of the other members know this new one: they must register its data "+
+			"directory, so that a later loss of its data can be detected", "missing", in.silent, "why", in.why)
 	default:
 		m.log.Info("waiting for a running member to send the list of members")
 	}
@@ -241,8 +242,8 @@ func (m *Member) greet(ctx context.Context, knownTo map[uint64]bool) {
 			knownTo[a.to] = true
 		case errors.Is(a.err, errOtherLife):
 			knownTo[a.to] = true
-			m.log.Error("a peer has registered this member's id with other data (a different data directory), "+
-				"and will not let this member restart if it loses its current data", "to", a.to)
+			m.log.Error("a peer has registered this member's id with other data (a different data directory): this member keeps "+
+				"running, but that peer will refuse a restart with an empty data directory", "to", a.to)
 		default:
 			m.log.Debug("failed to register this member with a peer", "to", a.to, "err", a.err)
 		}

@@ -51,7 +51,8 @@ func (m *Member) warnIfHidden() {
 	own := hostOf(m.cfg.self())
 	elsewhere := func(other raftnode.Member) bool { return hostOf(other) != own }
 	if ok && at.IP.IsLoopback() && net.ParseIP(own) == nil && slices.ContainsFunc(m.cfg.others(), elsewhere) {
-		m.log.Warn("other servers cannot reach this member: its host name resolves to a loopback address on this server; give --listen-peer",
+		m.log.Warn("other servers cannot reach this member: its host name resolves to a loopback address on this server; give"+
+			" --listen-peer with an address that they can reach",
 			"name", own, "address", at.String(), "listen-peer", fmt.Sprintf(":%d", at.Port))
 	}
 }
@@ -77,7 +78,8 @@ func (m *Member) listenAt(ctx context.Context, addr, flag string) (net.Listener,
 		}
 		if time.Since(told) >= listenLogPause {
 			told = time.Now()
-			m.log.Warn("cannot listen on this member's address yet, retrying: if it is not a local address of this server, give "+flag,
+			m.log.Warn("cannot listen on this member's address yet, retrying: if the address does not belong to this server, set"+
+				" a local one with "+flag,
 				"address", addr, "why", err)
 		}
 		if notify.Sleep(ctx, listenPause) != nil {

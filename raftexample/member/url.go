@@ -20,8 +20,9 @@ func (m *Member) checkURL(ctx context.Context) {
 		return // others cannot reach this URL; Config.checkPeerURL has already warned about it
 	}
 	if stored := find(m.node.Members(), m.cfg.ID).URL; stored != "" && stored != m.cfg.self().URL {
-		m.log.Warn("this member's URL in --cluster differs from its stored URL: if other members have moved too, "+
-			"start all members with the new URLs in --cluster; this member will then log the command that registers its new URL",
+		m.log.Warn("this member's URL in --cluster differs from its stored URL; once a leader is known, this member logs the "+
+			"command that registers the new URL. If other members have moved too, start all members with the new URLs in "+
+			"--cluster",
 			"stored", stored, "own", m.cfg.self().URL)
 	}
 	if _, err := m.node.WaitLeader(ctx); err != nil {

@@ -164,7 +164,8 @@ func (n *Node) checkReachable(leader uint64) error {
 
 var (
 	errOutOfReach = errors.New("the leader is unreachable")
-	errJoining    = errors.New("this member is joining the cluster, and has not caught up yet: ask another one")
+	errJoining    = errors.New("this member is joining the cluster, and has not caught up yet: ask another one of the " +
+		"members")
 )
 
 // checkJoined returns an error until this member has applied a configuration that contains it.

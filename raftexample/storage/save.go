@@ -216,7 +216,8 @@ func (w *write) committed() uint64 { return max(w.hard.GetCommit(), w.applied.in
 func (w *write) contradiction() error {
 	switch {
 	case w.applied.index < w.start:
-		return fmt.Errorf("the log is compacted up to index %d, but only %d is applied to the state machine", w.start, w.applied.index)
+		return fmt.Errorf("the log is compacted up to index %d, which is past the state machine's applied index (only %d is "+
+			"applied)", w.start, w.applied.index)
 	case w.applied.index > 0 && w.hard == nil:
 		return fmt.Errorf("entry %d is applied, but there is no hard state", w.applied.index)
 	case w.committed() > w.last:

@@ -142,7 +142,8 @@ func (c *conn) explain(err error) error {
 	case c.denied != "":
 		return fmt.Errorf("raftsql: %s: %w", c.denied, err)
 	case errors.Is(err, sqlite3.CANTOPEN) && !c.files.exporting:
-		return fmt.Errorf("raftsql: an attached file is not replicated, so it must exist, and can only be read: %w", err)
+		return fmt.Errorf("raftsql: cannot open the file: an attached file is not replicated, so ATTACH can only read "+
+			"existing files: %w", err)
 	case errors.Is(err, sqlite3.FULL) && !c.files.exporting:
 		return fmt.Errorf("raftsql: an AUTOINCREMENT counter has reached 2^63-1, or the database has reached its max_page_count: %w", err)
 	case strings.Contains(err.Error(), "no such module: fts"):

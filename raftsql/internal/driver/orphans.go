@@ -11,8 +11,8 @@ import (
 // after another caller's cancelled sql.Tx. The program does not learn of that, and sends its remaining writes. So the
 // transaction keeps its guard, as an orphan, and the next new session takes it over.
 
-var errOrphaned = interruption{errors.New("raftsql: the transaction was aborted, " +
-	"because database/sql closed its pooled connection: use BeginTx instead of a BEGIN statement")}
+var errOrphaned = interruption{errors.New("raftsql: the transaction was aborted, because database/sql closed the pooled" +
+	" connection that it ran on: use BeginTx instead of a BEGIN statement")}
 
 // orphan leaves a transaction of the pool to a later session, and makes this one idle.
 func (s *session) orphan() {

@@ -16,9 +16,9 @@ var errLocked = fmt.Errorf("%w: raftsql: a BEGIN or SAVEPOINT statement started 
 var (
 	errLockedByConn = fmt.Errorf("%w, and that transaction is still open: send COMMIT or ROLLBACK on that sql.Conn, "+
 		"before you close it", errLocked)
-	errLockedByOpen = fmt.Errorf("%w, and that transaction is still open: "+
-		"COMMIT or ROLLBACK ends it only if the pool picks that connection; "+
-		"to keep statements on one connection, use BeginTx", errLocked)
+	errLockedByOpen = fmt.Errorf("%w, and that transaction is still open. A COMMIT or ROLLBACK sent through the pool ends "+
+		"the transaction only if the pool picks that connection. To avoid this, use BeginTx, which keeps statements "+
+		"on one connection", errLocked)
 	errLockedByLost = fmt.Errorf("%w, and that transaction was aborted: %s; "+
 		"to keep statements on one connection, use BeginTx", errLocked, remedyIfLost)
 )
@@ -67,9 +67,9 @@ func (gs *guards) warnOnce() {
 	if warned := gs.warned.Swap(true); warned || gs.pool.Log == nil {
 		return
 	}
-	gs.pool.Log.Warn("a BEGIN or SAVEPOINT statement left a transaction open on a pooled connection: "+
-		"while it is open, writes of other callers can join it and be lost with it; if it is aborted, "+
-		"writes outside a transaction fail until ROLLBACK is executed",
+	gs.pool.Log.Warn("a BEGIN or SAVEPOINT statement left a transaction open on a pooled connection. Other callers' writes"+
+		" can become part of that transaction, and are lost if it rolls back. If the transaction is aborted, writes "+
+		"outside a transaction fail until ROLLBACK is executed",
 		"remedy", "use BeginTx; or keep one sql.Conn for the whole transaction, and send COMMIT or ROLLBACK before you close it")
 }
 

@@ -79,10 +79,9 @@ func (s *state) build(stored *replica.Stored) error {
 
 func (s *state) checkSkipped() error {
 	if s.skipped > 0 {
-		return fmt.Errorf("the Raft log holds %d calls of version 0.4 commands that are not yet applied to the database, "+
-			"and only your program can run them: "+
-			"export another member, or run this member until it is ready, stop it, and export again. "+
-			"If the cluster has lost its majority, recover it first", s.skipped)
+		return fmt.Errorf("the Raft log holds %d calls of version 0.4 commands that are not yet applied to the database, and "+
+			"only your program can run them: export another member instead. Alternatively, run this member until it is "+
+			"ready, stop it, and export again. If the cluster has lost its majority, recover it first", s.skipped)
 	}
 	return nil
 }
@@ -97,8 +96,8 @@ func (s *state) buildFromLog(stored *replica.Stored) error {
 }
 
 func (s *state) errNoDatabase() error {
-	return fmt.Errorf("%w: %s is missing, so the data directory belongs to another program that does not use raftsql, "+
-		"or its database is gone: choose another data directory, or put the missing one back", replica.ErrConfig, s.dir)
+	return fmt.Errorf("%w: the database directory %s is missing. If the data directory belongs to another program that "+
+		"does not use raftsql, choose another data directory. Otherwise, put the missing directory back", replica.ErrConfig, s.dir)
 }
 
 func (s *state) copyFormer() error {

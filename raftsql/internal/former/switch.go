@@ -232,7 +232,8 @@ func (x *Executor) compare(ctx context.Context, name string) error {
 		case len(bySum) == 1:
 			return nil
 		default:
-			return fmt.Errorf("the rows differ between the members %v. Take a backup from each member, compare them, and restore the right one; or remove the wrong members",
+			return fmt.Errorf("the rows differ between the members %v. Take a backup from each member, and compare the backups. "+
+				"Then either restore the correct backup, or remove the members whose rows are wrong",
 				slices.SortedFunc(maps.Values(bySum), slices.Compare))
 		}
 	}

@@ -107,8 +107,8 @@ func (a *Archive) lineAt(ctx context.Context, at int64) (Line, error) {
 	}
 	if flawed, found := branches[0].hidesBranch(ctx, a.store, at); found {
 		return nil, fmt.Errorf("%s cannot be read, and the other archive object that covers the requested time may be from a "+
-			"cloned server. "+
-			"If no server was cloned, pass --chain %v, or use archive.ExtractChain", flawed.Name(), l.chain())
+			"cloned server. If no server was cloned, accept that other object: pass --chain %v (in Go, use "+
+			"archive.ExtractChain)", flawed.Name(), l.chain())
 	}
 	return branches[0], nil
 }

@@ -74,8 +74,8 @@ func (t times) doubt(at int64) error {
 		return nil
 	}
 	if t.isBackdated(chosen, at) {
-		return fmt.Errorf("a member's clock was wrong, and the requested time may be before the archive's beginning. "+
-			"The matching database state has the exact time %s", stamp(time.Unix(0, t[chosen])))
+		return fmt.Errorf("a member's clock was wrong, and the requested time may be before the archive's beginning. To "+
+			"extract the matching database state anyway, request its exact time %s", stamp(time.Unix(0, t[chosen])))
 	}
 	other := t.rival(chosen, at)
 	if other < 0 {

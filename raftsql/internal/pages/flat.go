@@ -43,7 +43,8 @@ type flaw struct {
 var (
 	errFlawedSum  = fmt.Errorf("the block has a wrong checksum: %w", raft.ErrDataLoss)
 	errFlawedFile = fmt.Errorf("the block's data file is missing or too short: %w", raft.ErrDataLoss)
-	errFlawedRow  = fmt.Errorf("the block's location may be missing from the corrupt checkpoint file: %w", raft.ErrDataLoss)
+	errFlawedRow  = fmt.Errorf("cannot find the database block: the checkpoint file is corrupt, so the record of the "+
+		"block's location may be missing: %w", raft.ErrDataLoss)
 	errFlawedBase = fmt.Errorf("the block has a wrong checksum after a change from the Raft log was applied to it: %w", raft.ErrDataLoss)
 )
 

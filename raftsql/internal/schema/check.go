@@ -21,19 +21,20 @@ func Check(tx *sql.Tx, sealed bool) error {
 	case err != nil:
 		return fmt.Errorf("the database cannot be checked; if it needs a function or a collation, add that with App.OnConnect: %w", err)
 	case strings.HasPrefix(found[0], "CHECK constraint"):
-		return fmt.Errorf("the database is corrupt, or has rows that break a constraint; fix those rows in a copy of the file, "+
-			"and restore the copy: %q", found)
+		return fmt.Errorf("the database is corrupt, or has rows that break a constraint. If rows are at fault, fix those rows"+
+			" in a copy of the file, and restore the copy. SQLite's integrity check reports: %q", found)
 	case found[0] != "ok":
 		return fmt.Errorf("the database is corrupt: %q", found)
 	}
 	tables, err := column(tx, "SELECT name FROM sqlite_schema WHERE type = 'table'")
 	if err == nil && len(tables) == 0 {
-		return errors.New("the database has no tables. They may still be in its write-ahead log (-wal): make a copy with VACUUM INTO, and restore that")
+		return errors.New("the database has no tables. The tables may still be in the write-ahead log (-wal) of the original " +
+			"file: copy the original with VACUUM INTO, and restore the copy")
 	}
 	for _, name := range tables {
 		if _, err := tx.Exec("SELECT 1 FROM pragma_table_info(?)", name); err != nil {
-			return fmt.Errorf("the virtual table %q cannot be read; add its module with App.OnConnect, "+
-				"or drop the table in a copy of the file, and restore the copy: %w", name, err)
+			return fmt.Errorf("the virtual table %q cannot be read; add its module with App.OnConnect. Alternatively, drop the "+
+				"table in a copy of the file, and restore the copy. Cause: %w", name, err)
 		}
 	}
 	return err

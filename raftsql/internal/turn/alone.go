@@ -8,8 +8,8 @@ import (
 // aloneSilences makes the lock Alone more patient than the turn: no writer waits for it, and its loss costs more.
 const aloneSilences = 4
 
-var errNotAlone = NoEffect(errors.New("raftsql: this member lost the cluster-wide lock of DB.Alone, " +
-	"because the other members lost contact with it; its writes fail until the function passed to Alone returns"))
+var errNotAlone = NoEffect(errors.New("raftsql: this member lost the cluster-wide lock of DB.Alone after losing contact" +
+	" with the other members; writes on this member fail until the function passed to Alone returns"))
 
 // Solo is a call of DB.Alone. While it runs, all changes of this member are accepted only if it still holds the lock.
 // That also covers a tool that passes no context.

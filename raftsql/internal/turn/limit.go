@@ -62,8 +62,8 @@ func (w *Writer) enforceLimit(q *Queue, now time.Time) {
 	isNew := func(p Place) bool { return !slices.Contains(t.doubted, p) }
 	switch {
 	case slices.ContainsFunc(w.waiting, mayEndIt) || t.doubted != nil && slices.ContainsFunc(q.Places, isNew):
-		w.failActive(NoEffect(fmt.Errorf("%w after %v: keep the transaction shorter, "+
-			"and do not wait for another write inside it; or run it in DB.Alone, which has a longer time limit",
+		w.failActive(NoEffect(fmt.Errorf("%w after %v: keep the transaction shorter, and do not wait for another write inside"+
+			" it. For long transactions, use DB.Alone, which has a longer time limit",
 			ErrTooLong, now.Sub(t.began).Round(time.Second))))
 	case now.Sub(t.doubtedAt) >= w.Silence && !w.claims[Writing].isStuck(now):
 		t.doubted, t.doubtedAt = q.Places, now

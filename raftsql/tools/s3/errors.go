@@ -37,7 +37,8 @@ func (s *store) explain(ctx context.Context, err error) error {
 	case ctx.Err() != nil:
 		return fmt.Errorf("%s: %w", place, ctx.Err())
 	case err == history.ErrUnordered:
-		return fmt.Errorf("%s: %w: move other files away from this prefix, or use a service that lists in order", place, err)
+		return fmt.Errorf("%s: %w: keep only archive objects under this prefix. If the error persists, use an S3 service that"+
+			" lists in order", place, err)
 	case codeOf(err) == noSuchKey:
 		return fmt.Errorf("%s: %w", place, fs.ErrNotExist)
 	}

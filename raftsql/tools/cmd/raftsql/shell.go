@@ -34,8 +34,8 @@ var shellFlags = "write file csv json" + strings.Replace(remote.FlagNames, " gro
 // largestScript is the limit of the route. A member may break off a larger upload before its refusal arrives.
 const largestScript = 16 << 20
 
-var errLargeScript = fmt.Errorf(`a SQL script may be at most %d MiB: split it, `+
-	`or load it with sqlite3 and use "raftctl restore"`, largestScript>>20)
+var errLargeScript = fmt.Errorf("a SQL script may be at most %d MiB: split it. Alternatively, build a database file "+
+	"with sqlite3, and pass that file to \"raftctl restore\"", largestScript>>20)
 
 func (s *session) shell(ctx context.Context, args []string) error {
 	switch {

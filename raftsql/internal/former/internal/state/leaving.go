@@ -83,7 +83,8 @@ func (m *Machine) Remove() {
 func (p *Program) CheckPlain(done int) error {
 	for i := done; i < len(p.Migrations); i++ {
 		if text := p.Migrations[i]; schema.Up(text) != text {
-			return fmt.Errorf("raftsql: migration %d has a Down section, which version 0.4 would run: remove it, or upgrade all members first", i+1)
+			return fmt.Errorf("raftsql: migration %d has a Down section, which version 0.4 would run as part of the migration: "+
+				"remove that section, or upgrade all members first", i+1)
 		}
 	}
 	return nil
@@ -98,11 +99,10 @@ func (m *Machine) requireNoMigration(a *applied, cause error) {
 		return
 	}
 	if !m.failsAfterMigrations(a, len(done), cause) {
-		m.failure = cmp.Or(m.failure, fmt.Errorf("the log holds a call of %q from before migration %d, "+
-			"and this application version cannot run it on that older schema: %w. "+
-			"Other members may have applied it, so this member stops. "+
-			"Start it with the commands and migrations of your previous release, "+
-			"and change those when all members have this version of raftsql", a.Name, len(done)+1, cause))
+		m.failure = cmp.Or(m.failure, fmt.Errorf("the log holds a call of %q from before migration %d, and this application "+
+			"version cannot run the call on that older schema: %w. Other members may have applied the call, so this "+
+			"member stops. Start this member with the commands and migrations of your previous release. Keep them "+
+			"unchanged until all members have this version of raftsql", a.Name, len(done)+1, cause))
 	}
 	if m.refusals == nil || len(m.refusals) > 10000 {
 		m.refusals = map[string]bool{}

@@ -58,7 +58,8 @@ func check(c *sqlconn.Conn) error {
 	}
 	all, err := tablesOf(c)
 	if err == nil && len(all) == 0 {
-		return errors.New("the database has no tables. They may still be in its write-ahead log (-wal): make a copy with VACUUM INTO, and restore that")
+		return errors.New("the database has no tables. The tables may still be in the write-ahead log (-wal) of the original " +
+			"file: copy the original with VACUUM INTO, and restore the copy")
 	}
 	for _, t := range all {
 		query := "SELECT ? FROM " + sqlconn.Quote(t.name) + " WHERE " + t.rowID + " = 9223372036854775807"
