@@ -25,13 +25,13 @@ func (m *Machine) wrapper() *Machine { return m }
 var ErrUsed = errors.New("the new cluster already contains data, which the migration would erase")
 
 var (
-	errNotNew = errors.New("the new cluster may already contain data, because its snapshot or digest differs from that of a new FSM: " +
-		"start the cluster with empty data directories")
+	errNotNew = errors.New("migration refused: the new cluster may already contain data, because its snapshot or " +
+		"digest differs from that of an empty FSM. Start the new cluster with empty data directories")
 	errNoFiles = errors.New("the snapshot store has no snapshots: open the store on the parent of the \"snapshots\" directory")
-	errStale   = errors.New("the newest snapshot is missing the last writes: " +
-		"call Barrier and Snapshot on the old leader, and copy its snapshots again")
-	errWrongEnd = errors.New("the snapshot is newer than the end position passed to Move: " +
-		"stop writes to the old cluster, and read its leader's LastIndex and CurrentTerm again")
+	errStale   = errors.New("the newest snapshot is missing the last writes: call Barrier and Snapshot on the " +
+		"old leader, and copy that leader's snapshots again")
+	errWrongEnd = errors.New("the snapshot is newer than the end position passed to Move: stop writes to the old " +
+		"cluster, then pass the old leader's current LastIndex and CurrentTerm as the end position")
 	errNotEmpty = errors.New("the target snapshot store is not empty, and a new snapshot could evict existing ones: use an empty store")
 )
 

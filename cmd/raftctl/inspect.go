@@ -194,7 +194,8 @@ func (r rivals) best() (*stored, error) {
 			continue
 		}
 		if named != nil && l.Cluster != named.Cluster {
-			return nil, fmt.Errorf("%s and %s belong to different clusters, so their logs cannot be compared. Has one of them been recovered already?", named.place(), l.place())
+			return nil, fmt.Errorf("%s and %s belong to different clusters, so their logs cannot be compared. Check "+
+				"whether \"raftctl recover\" has already been run on one of them", named.place(), l.place())
 		}
 		named = l
 	}
@@ -202,9 +203,9 @@ func (r rivals) best() (*stored, error) {
 		return nil, fmt.Errorf("%s cannot be recovered: %s", r[0].place(), r[0].Unusable)
 	}
 	if r[0].lacksState() {
-		return nil, fmt.Errorf("%s has the newest log, but cannot be recovered, because %s. Start that member, "+
-			"and follow the advice in its status. Or omit its directory, "+
-			"and lose the commands that are stored only there", r[0].place(), phrase.Damaged)
+		return nil, fmt.Errorf("%s has the newest log, but cannot be recovered, because %s. Start that member, and "+
+			"follow the advice in the member's status. Alternatively, run raftctl again without that directory, which "+
+			"loses any commands stored only there", r[0].place(), phrase.Damaged)
 	}
 	return r[0], nil
 }

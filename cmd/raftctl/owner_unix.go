@@ -22,8 +22,8 @@ func checkOwner(dir string) error {
 		stat, ok := info.Sys().(*syscall.Stat_t)
 		runsAsRoot := os.Geteuid() == 0
 		if ok && runsAsRoot && stat.Uid != 0 {
-			return fmt.Errorf("%s belongs to another user, who would be unable to open files that "+
-				"root writes there: %s", path, asOwner(dir, stat.Uid, stat.Gid))
+			return fmt.Errorf("refusing to run as root, because %s belongs to another user, who would be unable to "+
+				"open files that root writes there: %s", path, asOwner(dir, stat.Uid, stat.Gid))
 		}
 	}
 	return nil

@@ -17,8 +17,8 @@ import (
 func (s *session) recover(ctx context.Context, paths []string) error {
 	all, err := s.gather(paths)
 	if err != nil {
-		return fmt.Errorf("%w\nNothing was changed. Leave out a directory only if its data is lost: "+
-			"recover needs the data directories of all remaining members", err)
+		return fmt.Errorf("%w\nNothing was changed. Pass the data directories of all remaining members to recover. "+
+			"Omit a directory only if its data is lost", err)
 	}
 	ofHost := slices.ContainsFunc(all, func(r rivals) bool { return r[0].Group != 0 })
 	lacksGroup := ofHost && len(s.Groups) == 0
@@ -97,7 +97,8 @@ func ofGroup(l *stored, ofHost bool) string {
 
 func (o *options) setBefore(text string) (err error) {
 	if o.before, err = strconv.ParseUint(text, 10, 64); err != nil || o.before == 0 {
-		return errors.New("pass the index of the failed command, as shown in the error that stopped the members")
+		return errors.New("expected a positive log index: pass the index of the failed command, as shown in the " +
+			"error that stopped the members")
 	}
 	return nil
 }

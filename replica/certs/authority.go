@@ -45,8 +45,8 @@ func OpenAuthority(certFile, keyFile, name string) (*Authority, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		for _, path := range []string{certFile, keyFile} {
 			if _, err := os.Stat(path); err == nil {
-				return nil, fmt.Errorf("the CA needs a certificate and a key, but only %s exists: "+
-					"restore the missing file, or remove this one to create a new CA", path)
+				return nil, fmt.Errorf("the CA needs a certificate and a key, but only %s exists: restore the missing "+
+					"file, or remove the existing file to create a new CA", path)
 			}
 		}
 		return a, a.Rotate(name)

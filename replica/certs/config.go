@@ -75,7 +75,7 @@ func (f Files) checkMutual(p *credentials) error {
 			return fmt.Errorf("%s must allow both server and client authentication: %w", f.Cert, err)
 		case is && invalid.Reason == x509.Expired:
 		case err != nil:
-			return fmt.Errorf("no CA in %s has signed %s: copy all files from the same source: %w", f.CA, f.Cert, err)
+			return fmt.Errorf("no CA in %s has signed %s: use a certificate and a CA file that belong together: %w", f.CA, f.Cert, err)
 		}
 	}
 	return nil

@@ -109,7 +109,8 @@ func checkSeal(r io.Reader, want []byte) (sealed bool, _ error) {
 	more, err := io.Copy(io.Discard, r)
 	hasSizeOfSeal := more == 0 && len(found) == len(want)
 	if err == nil && hasSizeOfSeal && !bytes.HasPrefix(found, []byte(sealMagic)) {
-		return false, errors.New("the backup is corrupt: its checksum trailer is overwritten, possibly by a crash while it was copied")
+		return false, errors.New("the backup is corrupt: its checksum trailer is overwritten, possibly by a crash " +
+			"while the backup was being copied")
 	}
 	return sealed, err
 }
@@ -131,7 +132,8 @@ func sizeOf(header []byte) (int64, error) {
 	}
 	countIsValid := pages != 0 && bytes.Equal(header[atCounter:][:4], header[atValidFor:][:4])
 	if page < minPage || !countIsValid {
-		return 0, errors.New("the header of the database is corrupt, or was written by SQLite older than 3.7: make a copy with VACUUM INTO")
+		return 0, errors.New("the header of the database is corrupt, or was written by SQLite older than 3.7: copy " +
+			"the database with VACUUM INTO, and use the copy")
 	}
 	return page * pages, nil
 }
@@ -152,7 +154,8 @@ func requireAlone(path string) error {
 			_ = f.Close() // it was only read
 		}
 		if first[0] != 0 || err != nil && err != io.EOF {
-			return fmt.Errorf("the %s %s may hold changes that the database lacks: make a copy with VACUUM INTO, and use that", beside.name, path+beside.suffix)
+			return fmt.Errorf("the %s %s may hold changes that the database lacks: copy the database with VACUUM INTO, "+
+				"and use the copy", beside.name, path+beside.suffix)
 		}
 	}
 	return nil

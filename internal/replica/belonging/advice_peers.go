@@ -19,8 +19,9 @@ const (
 		"for example from one server image. Each member needs a directory of its own: move the copies aside"
 )
 
-var errPredecessorRuns = errors.New("the member to be replaced is still running, " +
-	"and is registered with the same address as another member: if it has moved, call Move to update its address")
+var errPredecessorRuns = errors.New("the replacement has to wait, because the old member is still running and " +
+	"is registered with the same address as another member: if the old member has moved, call Move to update its " +
+	"address")
 
 // strayName describes a name that leads to a host with another address.
 func strayName(address string, there Identity, self uint64) string {

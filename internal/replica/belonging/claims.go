@@ -41,8 +41,8 @@ func (s *State) claimedWithoutLog() {
 	a, c := s.enrolment, s.world.Claim()
 	foundsAlone := !a.drawn && a.roster == nil && len(a.others) == 0
 	if foundsAlone && s.world.Now() >= max(c.first, s.world.Leader().Since)+graceTicks {
-		s.end(fmt.Errorf("%w: %w. If that member is left over from another cluster, stop it, "+
-			"and then restart the local member", ErrIdentity, c.why))
+		s.end(fmt.Errorf("%w: %w. If the remote member is left over from another cluster, stop the remote member "+
+			"and restart the local member", ErrIdentity, c.why))
 	}
 }
 
@@ -55,9 +55,9 @@ func (s *State) disown(why error) {
 }
 
 func (r *Record) refusal() error {
-	return fmt.Errorf("%w: this member bootstrapped a single-member cluster, but %s. "+
-		"If that member is left over from another cluster, stop it. Then move this member's data directory aside, "+
-		"or call Recover on it to keep its commands", ErrIdentity, r.Refused)
+	return fmt.Errorf("%w: this member bootstrapped a single-member cluster, but %s. Stop the remote member if "+
+		"it is left over from another cluster. In any case, the local data directory cannot be used as it is. To "+
+		"start without its commands, move the directory aside. To keep them, call Recover on the directory", ErrIdentity, r.Refused)
 }
 
 // rejectedWithoutLog ends a new member that needs the answer of the host that rejects it.

@@ -128,8 +128,8 @@ func (s *State) decide() {
 	a := s.enrolment
 	v := a.evaluate()
 	if v.refusedBy != 0 {
-		s.end(fmt.Errorf("%w: member %d already knows this member as a voter or initial member, "+
-			"but this data directory has no record of its votes or log", ErrIdentity, v.refusedBy))
+		s.end(fmt.Errorf("%w: member %d already knows this member as a voter or initial member, but the local data "+
+			"directory holds neither votes nor a Raft log, so this member may have lost its data", ErrIdentity, v.refusedBy))
 		return
 	}
 	s.phase = v.phase(a.self)

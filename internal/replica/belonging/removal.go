@@ -17,8 +17,8 @@ const lingerTicks = 3 * ElectionTicks
 const byRecovery = 1
 
 // errExpelled ends such a member.
-var errExpelled = fmt.Errorf("%w by a recovery on another host. Keep its data, "+
-	"which may hold acknowledged commands that the recovered group lacks", ErrRemoved)
+var errExpelled = fmt.Errorf("%w by a recovery on another host. Keep its data: the removed member may hold "+
+	"acknowledged commands that are missing from the recovered group", ErrRemoved)
 
 // The third number in a FrameRemoved says whether the removal is settled: a majority of the voters has stored
 // that it is committed. The sender itself always has.

@@ -85,8 +85,8 @@ func chooseFormat[C any](typ reflect.Type) (*format[C], error) {
 		return nil, fmt.Errorf("commands of type %v have only one of MarshalBinary and UnmarshalBinary: implement both, or neither", typ)
 	}
 	if field := lostField(typ, map[reflect.Type]bool{}); field != "" {
-		return nil, fmt.Errorf("commands of type %v are encoded as JSON, which leaves out %s: "+
-			"export it, or give the type MarshalBinary and UnmarshalBinary", typ, field)
+		return nil, fmt.Errorf("commands of type %v are encoded as JSON, which leaves out %s: export that field, or "+
+			"implement MarshalBinary and UnmarshalBinary on the command type", typ, field)
 	}
 	return jsonFormat[C](typ), nil
 }
@@ -134,7 +134,8 @@ func (f *format[C]) encode(room int, c C) (data []byte, err error) {
 func (f *format[C]) check(given C, data []byte) error {
 	arrived, err := f.decode(bytes.Clone(data), true) // a copy, in case UnmarshalBinary writes to it
 	if err != nil {
-		return fmt.Errorf("the command was encoded, but no member could decode it: %w: change the value, or carry it in a []byte", err)
+		return fmt.Errorf("the command was refused, because no member could decode it after encoding: %w: change "+
+			"the value that fails to decode, or store that value in a []byte field", err)
 	}
 	if diff := compare(reflect.ValueOf(&given).Elem(), reflect.ValueOf(&arrived).Elem(), f.binary); diff != nil {
 		return diff

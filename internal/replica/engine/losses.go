@@ -52,8 +52,8 @@ func (e *Engine) WentBack(proof error) {
 func (e *Engine) LossStored(loss StoreLoss, err error) {
 	why, ending := loss.Why, []*Group{loss.Group}
 	if err != nil {
-		why = fmt.Errorf("%w. Do not restart the member with this data directory. "+
-			"The directory could not be marked as unusable: %w", why, err)
+		why = fmt.Errorf("%w. Do not restart the member with this data directory, which is unsafe to use. Writing "+
+			"the marker that prevents such a restart failed: %w", why, err)
 	}
 	if loss.Group == nil {
 		e.losses.stored = true

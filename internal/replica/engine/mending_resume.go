@@ -39,8 +39,8 @@ func (e *Engine) Resumed(g *Group, index uint64) {
 	if g.in(modeEnded) {
 		return
 	}
-	g.logger.Warn("no member can supply a snapshot to repair this member's corrupt state; "+
-		"resuming from the last state that it committed to disk", "index", index)
+	g.logger.Warn("no member can supply a snapshot to repair this member's corrupt state; resuming from the last "+
+		"state that the local state machine committed to disk", "index", index)
 	if g.mending.discards() { // otherwise a snapshot of the leader follows
 		g.snapshots.resumedAt(index)
 	}

@@ -14,8 +14,9 @@ import (
 var ErrInterrupted = errors.New("the restore was interrupted")
 
 // errNoProgress ends a restore for good. Another attempt would hold the commands of all members again.
-var errNoProgress = errors.New("the restore has made no progress for too long: check the disk of this member, and whether its " +
-	"link to the leader drops large packets, or restore on another member")
+var errNoProgress = errors.New("the restore has made no progress for too long, and was aborted. Check the " +
+	"disk of this member, and check whether the network to the leader drops large packets. Alternatively, run the " +
+	"restore on another member")
 
 // NewPiece returns the call for a piece. The first one must not be the last one.
 func NewPiece(p wire.Piece) *Call {

@@ -314,9 +314,9 @@ func (v *verifying) statesCompared(n *node, r comparison.Result) {
 // additionCompared lets the promotions go on, whatever the result.
 func (v *verifying) additionCompared(n *node, r comparison.Result, promote func(id uint64)) {
 	if r.Proven {
-		n.logger.Error("members have different states after the same commands. "+
-			"A state machine may have contained data before Open, and such data is not replicated: "+
-			"take a Backup on a member that has all data, and Restore it", "err", r.Err)
+		n.logger.Error("members have different states after the same commands. A state machine may have contained "+
+			"data before Open, and such data is not replicated: call Backup on a member that has all the data, and pass "+
+			"that backup to Restore", "err", r.Err)
 	}
 	w := v.work
 	waiting := w.unvetted

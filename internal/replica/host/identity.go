@@ -118,7 +118,8 @@ func checkLog(files raftlog.FS, dir string) error {
 	if slices.ContainsFunc(names, func(name string) bool { return filepath.Ext(name) == ".log" }) {
 		return nil
 	}
-	return fmt.Errorf("%w: Dir: a member has run in %s, but its log in %s is gone: mount its file system, or replace this member", engine.ErrConfig, dir, log)
+	return fmt.Errorf("%w: Dir: a member has run in %s, but its log in %s is gone. If the log's file system is "+
+		"not mounted, mount it. Otherwise, replace this member", engine.ErrConfig, dir, log)
 }
 
 // readIdentity reads the identity file of a member. A missing file is an error.

@@ -194,6 +194,7 @@ func orLoggedMembers(usable []*engine.SnapshotInfo, log *raftlog.Group) ([]*engi
 	if info := engine.LoggedMembers(log); info != nil {
 		return []*engine.SnapshotInfo{info}, nil
 	}
-	return nil, errors.New("this member's data was written by version 0.5 or older, " +
-		"which stored the membership only in the snapshot files: move them back, or replace this member")
+	return nil, errors.New("no usable snapshot file was found, and this member's data was written by library " +
+		"version 0.5 or older, which stored the membership only in the snapshot files. If those files were moved, " +
+		"move them back. Otherwise, replace this member")
 }

@@ -167,8 +167,8 @@ func checkSnapshots(cfg engine.GroupConfig, files *snapshot.Dir) error {
 	}
 	names, err := files.List(snapshot.Suffix)
 	if len(names) > 0 {
-		return fmt.Errorf("%w: Dir: %s holds snapshots, but their log is gone: put the Raft log back, or replace this member. "+
-			"To bootstrap a new cluster, move the whole data directory aside", engine.ErrConfig, files.Path())
+		return fmt.Errorf("%w: Dir: %s holds snapshots, but their log is gone: put the Raft log back, or replace "+
+			"this member. If you want to bootstrap a new cluster instead, move the whole data directory aside", engine.ErrConfig, files.Path())
 	}
 	return err
 }
@@ -195,9 +195,9 @@ func (r *Runner) begin(ctx context.Context, usable []*engine.SnapshotInfo, log *
 		if last, err := log.LastIndex(); err != nil {
 			return nil, err
 		} else if applied > last {
-			return nil, fmt.Errorf("%w: the state machine has applied the log up to %d, but the log ends at %d, "+
-				"so they do not belong together: if this member is new, move the state machine's data aside; "+
-				"if it has run before, put its original data directory back, or replace the member", engine.ErrConfig, applied, last)
+			return nil, fmt.Errorf("%w: the state machine has applied the log up to index %d, but the log ends at %d, "+
+				"so they do not belong together. If this member is new, move the state machine's data aside. If this member "+
+				"has run before, put its original data directory back (if that directory is lost, replace the member)", engine.ErrConfig, applied, last)
 		}
 		reached := slices.DeleteFunc(slices.Clone(usable), func(info *engine.SnapshotInfo) bool { return info.Index > applied })
 		first, err := log.FirstIndex()
@@ -213,23 +213,20 @@ func (r *Runner) begin(ctx context.Context, usable []*engine.SnapshotInfo, log *
 			return reached, nil
 		}
 		if names, _ := r.files.List(snapshot.Suffix); len(usable) == 0 && len(names) > intact {
-			return nil, engine.AsDataLoss(fmt.Errorf("%s: %w: the state machine has applied the log up to %d, "+
-				"but the log begins at %d, "+
-				"so the entries in between are missing", r.files.Path(), engine.ErrSnapshotDamaged, applied, first))
+			return nil, engine.AsDataLoss(fmt.Errorf("%s: %w: the state machine has applied the log up to index %d, "+
+				"but the log begins at %d, so the entries in between are missing", r.files.Path(), engine.ErrSnapshotDamaged, applied, first))
 		}
 		if len(usable) == 0 && CapabilitiesOf(r.machine).Pinner() != nil { // it keeps no snapshot to fall back on
-			return nil, engine.AsDataLoss(fmt.Errorf("%w: the state machine has applied the log up to %d, "+
-				"but the log begins at %d, so the entries in between are missing", engine.ErrConfig, applied, first))
+			return nil, engine.AsDataLoss(fmt.Errorf("%w: the state machine has applied the log up to index %d, but "+
+				"the log begins at %d, so the entries in between are missing", engine.ErrConfig, applied, first))
 		} else if len(usable) == 0 {
-			return nil, fmt.Errorf("%w: the state machine has applied the log up to %d, but the log begins at %d, "+
-				"so the entries in between are missing: put the state machine's latest data back, "+
-				"or replace this member", engine.ErrConfig, applied, first)
+			return nil, fmt.Errorf("%w: the state machine has applied the log up to index %d, but the log begins at "+
+				"%d, so the entries in between are missing: put the state machine's latest data back, or replace this member", engine.ErrConfig, applied, first)
 		}
 	}
 	if r.disk == nil && len(usable) > 0 && usable[len(usable)-1].Stateless {
-		return nil, fmt.Errorf("%w: %s: this member previously ran a state machine that kept its state on disk, "+
-			"but the current one does not: use the on-disk state machine with its data, "+
-			"or replace this member", engine.ErrConfig, r.files.Path())
+		return nil, fmt.Errorf("%w: %s: this member previously ran an on-disk state machine, and cannot start with "+
+			"an in-memory one: use the previous state machine and its files, or replace this member", engine.ErrConfig, r.files.Path())
 	}
 	if len(usable) == 0 {
 		return nil, nil

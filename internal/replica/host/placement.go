@@ -90,11 +90,12 @@ func (p *Placement) Admit(group uint64, join bool) (t belonging.Trace, _ error) 
 	t, _ = p.traceOf(group)
 	switch {
 	case t.Removals == 0:
-		return t, fmt.Errorf("group %d cannot run on this host again: its votes are not known, "+
-			"because it was removed from the host by a version before 0.5, "+
-			"or after data corruption: %w", group, engine.ErrRemoved)
+		return t, fmt.Errorf("group %d cannot run on this host again: its votes are not known, so the host could "+
+			"vote twice in one term (the group was removed from the host either by a library version before 0.5 or after "+
+			"data corruption): %w", group, engine.ErrRemoved)
 	case !join:
-		return t, fmt.Errorf("group %d was removed from this host; to move it back, start it with Group.Join, and add this host to it: %w", group, engine.ErrRemoved)
+		return t, fmt.Errorf("group %d was removed from this host; to move it back, start the group here with "+
+			"Group.Join set, and then add this host as a member of the group: %w", group, engine.ErrRemoved)
 	case p.removal != nil || p.log.Has(group):
 		return t, fmt.Errorf("the removal of group %d from this host is not complete; call Host.Remove again: %w", group, engine.ErrRemoved)
 	}

@@ -164,8 +164,8 @@ func refuseDamaged(m marks) error {
 		return err
 	}
 	d := &engine.Damage{Cause: cause, Mark: m.path(markDamaged)}
-	return fmt.Errorf("%w. This member cannot be recovered: choose another member; or start it together with a healthy member, "+
-		"so that it can be repaired; or %s", d, d.Remedies())
+	return fmt.Errorf("%w. This member cannot be recovered while its state is corrupt: choose another member. To "+
+		"repair this member instead, start it together with a healthy member. Alternatively, %s", d, d.Remedies())
 }
 
 // expel makes this host refuse the connections of other members.
@@ -193,9 +193,9 @@ func lastMembership(files *snapshot.Dir, log *raftlog.Group) (_ *belonging.Membe
 		usable, err = orLoggedMembers(nil, log)
 	}
 	if errors.Is(err, engine.ErrSnapshotDamaged) {
-		return nil, 0, fmt.Errorf("%w: move the snapshot files back, or start this member together with a healthy member, "+
-			"whose state it will copy; if the state machine keeps its state on disk, as raftsql does, "+
-			"just starting this member recreates the files", err)
+		return nil, 0, fmt.Errorf("%w. If the snapshot files were moved, move them back. Otherwise, start this "+
+			"member together with a healthy member, to copy the healthy member's state. With an on-disk state machine, "+
+			"such as raftsql, starting this member alone is enough to recreate the files", err)
 	} else if err != nil {
 		return nil, 0, err
 	}

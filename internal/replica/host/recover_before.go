@@ -122,8 +122,8 @@ func (c cut) check() error {
 		return fmt.Errorf("replica: cannot drop the command, because "+
 			"the snapshot at %d already includes index %d: %s", c.snapshot, c.first, remedy)
 	case c.first <= applied:
-		return fmt.Errorf("replica: cannot drop the command: the state machine's database has reached %d (according to %s), "+
-			"so it already includes index %d: %s", applied, name, c.first, remedy)
+		return fmt.Errorf("replica: cannot drop the command: the applied index of the state machine's database has "+
+			"reached %d (according to %s), so the database already includes index %d: %s", applied, name, c.first, remedy)
 	}
 	return nil
 }
@@ -146,8 +146,8 @@ func (c cut) prepare() (entries []*raftpb.Entry, err error) {
 		} else if len(e.Data) >= wire.TagSize {
 			commands++
 			if commands == 1 && e.Index > c.first && record != nil && record.Recovered {
-				return fmt.Errorf("replica: index %d holds no command, and may have been dropped before by another recovery: "+
-					"to drop the later commands too, pass %d as the index", c.first, e.Index)
+				return fmt.Errorf("replica: nothing was dropped, because index %d holds no command (the command may have "+
+					"been dropped before, by an earlier recovery). To drop the later commands too, pass %d as the index", c.first, e.Index)
 			}
 		}
 		return nil
@@ -210,10 +210,10 @@ func checkDropped(files *snapshot.Dir, log *raftlog.Group, applied uint64) error
 		return err
 	}
 	if stored, _ := log.Term(first); stored == term && applied >= first { // with another term, the recovery has not taken effect
-		return fmt.Errorf("%w: RecoverBefore has dropped the commands from index %d on, "+
-			"but the state machine's database has reached %d, so it has already applied some of them: "+
-			"move this data directory aside, and recover a member that failed at the first dropped command, "+
-			"or restore a backup", engine.ErrConfig, first, applied)
+		return fmt.Errorf("%w: RecoverBefore has dropped the commands from index %d on, but the applied index of "+
+			"the state machine's database has reached %d. The database already contains dropped commands, so this member "+
+			"cannot start. Move this data directory aside. Then call RecoverBefore on a member that failed to apply the "+
+			"first dropped command. If there is no such member, restore a backup", engine.ErrConfig, first, applied)
 	}
 	return nil
 }

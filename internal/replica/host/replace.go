@@ -54,8 +54,8 @@ func (h *Host) toChange() (members []*Member, stopped []error, err error) {
 		if m, why := h.groups[id], h.endings[id]; m != nil {
 			members = append(members, m)
 		} else if !errors.Is(why, engine.ErrRemoved) {
-			stopped = append(stopped, fmt.Errorf("group %d does not run on this host (%s); start it, "+
-				"or call Remove if the group is no longer needed", id, whyStopped(why)))
+			stopped = append(stopped, fmt.Errorf("group %d does not run on this host (%s); start the group, or call "+
+				"Remove if the group is no longer needed", id, whyStopped(why)))
 		}
 	}
 	return members, stopped, nil

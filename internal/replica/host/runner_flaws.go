@@ -125,7 +125,8 @@ func (r *Runner) rewind(log *raftlog.Group) (index uint64, err error) {
 	return index, checkDropped(r.files, log, index)
 }
 
-var errMissedRestore = errors.New("cannot catch up by replaying the log, because the missed entries include the restore of a backup")
+var errMissedRestore = errors.New("the state machine cannot catch up by replaying the log, because the missed " +
+	"entries include the restore of a backup")
 
 // catchUp returns the index that the machine has reached.
 func (r *Runner) catchUp(task *engine.Resumption) (uint64, error) {

@@ -55,8 +55,8 @@ func (s *Stored) checkComplete(applied, to uint64) error {
 	case d.End:
 		return fmt.Errorf("replica: the end of the log is corrupt, so entries after %d may be lost: %w", s.last, d.cause)
 	case d.Replaced > applied:
-		return fmt.Errorf("replica: a later write to the log is unreadable, and may have replaced entry %d, "+
-			"so that entry may be outdated: %w", d.Replaced, d.cause)
+		return fmt.Errorf("replica: log entry %d may be outdated, because a later write that may have replaced the "+
+			"entry is unreadable: %w", d.Replaced, d.cause)
 	}
 	return nil
 }

@@ -51,9 +51,9 @@ func (s *Stored) Replay(r Replay) error {
 		break
 	}
 	if r.Applied+1 < s.first {
-		return engine.AsDataLoss(fmt.Errorf("replica: the stored state includes the log up to %d, but the log begins at %d, "+
-			"so the entries in between are missing: put the state machine's latest data back, "+
-			"or choose another member", r.Applied, s.first))
+		return engine.AsDataLoss(fmt.Errorf("replica: the stored state includes the log up to index %d, but the log "+
+			"begins at %d, so the entries in between are missing: put the state machine's latest data back, or choose "+
+			"another member", r.Applied, s.first))
 	}
 	stored, err := s.commitIndex()
 	if err != nil {

@@ -83,8 +83,8 @@ func copyState(w io.Writer, in *bufio.Reader, magic string) (*Backup, error) {
 		return nil, err
 	}
 	if s.header.Stateless {
-		return nil, errors.New("this snapshot file holds no state, because the state machine keeps its data in its own files: " +
-			"restore from a backup instead")
+		return nil, errors.New("this snapshot file holds no state, because it was written for a state machine that " +
+			"stores its data in separate files: restore from a backup instead")
 	}
 	if _, err := io.Copy(w, s); err != nil {
 		return nil, err

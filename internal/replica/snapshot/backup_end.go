@@ -45,7 +45,7 @@ func copyBare(w io.Writer, r io.Reader) error {
 	}
 	fitsInTail := size == int64(len(end))
 	if endsWithBlocks(end) || fitsInTail && isZeroedBackup(end) {
-		return fmt.Errorf("%w: the file ends in the backup format, but has no valid backup header", ErrBackupDamaged)
+		return fmt.Errorf("%w: the file ends like a backup file, but has no valid backup header", ErrBackupDamaged)
 	}
 	return nil
 }

@@ -201,8 +201,8 @@ func (f *fetcher) try(ctx context.Context, partial *partialFile) (got int64, err
 	offer := answer.Snapshot
 	usable := offer != nil && (offer.Offset == 0 || offer.Offset == req.Offset)
 	if !usable {
-		return 0, fmt.Errorf("replica: snapshot download failed: member %d offers no snapshot, "+
-			"or offers it from a different offset than requested", f.from)
+		return 0, fmt.Errorf("replica: snapshot download failed: member %d offers no snapshot, or sends the "+
+			"snapshot from a different byte offset than requested", f.from)
 	}
 	if offer.Offset == 0 {
 		if err := partial.restart(); err != nil {

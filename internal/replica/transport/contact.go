@@ -253,8 +253,8 @@ func (c *contact) compareAddress() {
 	unknown := !c.addresses.claimed && address == c.addresses.announced && !slices.Contains(c.addresses.list, address)
 	c.mu.Unlock()
 	if unknown {
-		c.logger.Warn("a member responds at an address other than its registered one, so new members may not reach it: "+
-			"if it has moved, call Move to update its address",
+		c.logger.Warn("a member responds at an address other than its registered one, so new members may not reach "+
+			"that member: if the member has moved, call Move to update its address",
 			"peer", c.id, "address", address, "known", named)
 		c.unlessAt(named, c.id, func() { // otherwise the two are only different names
 			c.mu.Lock()

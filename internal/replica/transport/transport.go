@@ -177,7 +177,8 @@ func (t *Transport) DialSnapshot(ctx context.Context, host uint64, cluster wire.
 // that host have failed, this host retries at once. Call the result when the connection has ended.
 func (t *Transport) heard(g *wire.Greeting) (ended func()) {
 	if own := t.cfg.Greeter.Settings; g.Settings != nil && *g.Settings != own {
-		t.Warn("another member has different Tick or Quiesce settings: they must be the same on all members, or needless elections occur",
+		t.Warn("another member has different Tick or Quiesce settings: these settings must be the same on all "+
+			"members, or needless elections occur",
 			"peer", g.From, "address", g.Address, "tick", own.Tick, "peer_tick", g.Settings.Tick, "quiesce", own.Quiesce, "peer_quiesce", g.Settings.Quiesce)
 	}
 	t.cfg.Accepted(g, t)

@@ -178,7 +178,7 @@ func (h *Greeter) Answer(g *Greeting) (a Answer, mistaken error) {
 	a = Answer{Version: ProtocolVersion, Features: h.Self.Features.Names(), Refused: h.refuse(g), Successor: h.ForPredecessor(g)}
 	switch {
 	case a.Successor && g.ToDirID != "" && g.From != h.Self.ID:
-		return a, fmt.Errorf("member %d at %s expects a member with a different data directory at this address: "+
+		return a, fmt.Errorf("member %d at %s has this member's address registered with a different data directory: "+
 			"the local data may have been lost or replaced", g.From, g.Address)
 	case a.Refused != "":
 		return a, nil
