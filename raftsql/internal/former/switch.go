@@ -163,7 +163,7 @@ func (x *Executor) explain(ctx context.Context, c *state.Catalog, why string) {
 	engine.Pause(ctx, 2*time.Second)
 }
 
-var errNoRoom = errors.New("the database format upgrade needs free disk space")
+var errNoRoom = errors.New("the switch needs room")
 
 // requireRoom checks all members. Each gets the database into its log, a snapshot file and its pages. The leader also
 // keeps the copy that it sends.
@@ -189,7 +189,7 @@ func (x *Executor) requireRoom(ctx context.Context) error {
 	return nil
 }
 
-var errInterrupted = errors.New("a member has failed during the database format upgrade")
+var errInterrupted = errors.New("a member has failed during the switch")
 
 func (x *Executor) attempt(ctx context.Context) error {
 	if err := x.requireRoom(ctx); err != nil {
