@@ -126,7 +126,7 @@ func TestPeersLoseTheirDisksInTurn(t *testing.T) {
 				require.Less(t, c.id(server), uint64(1)<<53)
 			}
 			require.Equal(t, cluster, statusOf(c.Member(1)).Cluster)
-			for _, misleading := range []string{"own ID", "two clusters", "another cluster", "connection refused", "refusing a connection"} {
+			for _, misleading := range []string{"own ID", "two clusters", "another cluster", "split brain", "connection refused", "refusing a connection"} {
 				require.NotContains(t, log.String(), misleading)
 			}
 		})

@@ -42,7 +42,7 @@ var lastingFaults = []lastingFault{
 	{name: "disk full", begin: (*site).fill, cause: "unfit.*disk is full", noticed: progressTime},
 	{name: "machine hangs", begin: func(s *site, id uint64) { s.programs[id].applyHangs.Store(true) }, cause: "unfit.*machine", noticed: progressTime},
 	{name: "snapshot hangs", begin: func(s *site, id uint64) { s.programs[id].snapshotHangs.Store(true) }, cause: "snapshot", noticed: time.Minute, counts: true},
-	{name: "diverged", begin: (*site).diverge, cause: "another state", noticed: progressTime, counts: true, needsPeers: true},
+	{name: "diverged", begin: (*site).diverge, cause: "state differed", noticed: progressTime, counts: true, needsPeers: true},
 }
 
 func (s *site) ballast(id uint64) string { return filepath.Join(s.Dir(id), "ballast") }
