@@ -158,7 +158,7 @@ func (c *Cluster) CheckHistory(model *porcupine.Model) (decided bool) {
 	case porcupine.Ok:
 		c.Mark(marks.HistoryLinearizable)
 	case porcupine.Illegal:
-		c.Fail(&Violation{Rule: Linearizability, Detail: "a single machine could not have given these answers to the clients"})
+		c.Fail(&Violation{Rule: Linearizability, Detail: "a single state machine could not have returned these results to the clients"})
 	default:
 		c.Mark(marks.HistoryTooLongToDecide)
 		return false
