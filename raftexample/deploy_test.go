@@ -77,7 +77,7 @@ func TestDeployGuideTokenLength(t *testing.T) {
 	least := regexp.MustCompile(`at least (\d+)`).FindStringSubmatch(err.Error())
 	require.NotNil(t, least)
 	require.Contains(t, asked(t, "help", "flags"), least[1]+" bytes or more")
-	require.Contains(t, readGuide(), "of at least "+least[1]+" bytes")
+	require.Contains(t, readGuide(), "must be at least "+least[1]+" bytes")
 }
 
 // A cluster may have written data into the source tree. These data must not slow the build or get

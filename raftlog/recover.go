@@ -161,7 +161,7 @@ func (l *Log) readFrames(f *file, b []byte) (stop, last int64, err error) {
 		damage := &DamageError{File: f.name, Offset: stop}
 		at = f.seal.nextFrameHeader(b, stop)
 		if at > 0 {
-			damage.Reason = fmt.Sprintf("invalid data that is not a torn final write: a later write follows at offset %d", at)
+			damage.Reason = fmt.Sprintf("invalid data in the middle of the log: a later write follows at offset %d", at)
 		} else if f != l.files.current() && stop != f.end {
 			damage.Reason = fmt.Sprintf("no valid data here, but the file's records should end at offset %d", f.end)
 		} else {

@@ -87,7 +87,7 @@ func TestRestoreRefusesBadInput(t *testing.T) {
 			inputs["newer version"] = edited(t, good, "UPDATE raftsql_state SET format = 2")
 			inputs["2^63-1"] = edited(t, plain, "UPDATE notes SET id = 9223372036854775807")
 		} else {
-			inputs["end is overwritten"] = bytes.NewReader(append(bytes.Clone(good[:len(good)-100]), make([]byte, 100)...))
+			inputs["trailer is overwritten"] = bytes.NewReader(append(bytes.Clone(good[:len(good)-100]), make([]byte, 100)...))
 			inputs["TimeMattn"] = edited(t, plain, "CREATE TABLE v (at DATETIME); INSERT INTO v VALUES ('2024-03-05 10:00:00-08:00')")
 			inputs["only fts5"] = edited(t, plain, "PRAGMA writable_schema = 1; INSERT INTO sqlite_schema VALUES ('table', 'v', 'v', 0, 'CREATE VIRTUAL TABLE v USING fts4(a)')")
 		}

@@ -141,7 +141,7 @@ func TestAddByAddressTrustsNoName(t *testing.T) {
 		err := c.Member(1).Add(within(t, 30*tick), 0, "member-2")
 		require.ErrorIs(t, err, replica.ErrNoEffect)
 		require.NotErrorIs(t, err, context.DeadlineExceeded)
-		require.ErrorContains(t, err, "member-2 leads to a host whose own address is member-3")
+		require.ErrorContains(t, err, "member-2 leads to a host with the address member-3")
 
 		time.AfterFunc(10*tick, func() { stale.Store(false) })
 		require.NoError(t, c.Member(1).Add(within(t, time.Minute), 0, "member-2"))

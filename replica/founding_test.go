@@ -203,7 +203,7 @@ func TestMembershipRefusesMemberOfAnotherCluster(t *testing.T) {
 			require.EventuallyWithT(t, func(soon *assert.CollectT) {
 				err := c.Member(1).Add(within(t, 300*time.Millisecond), id, address)
 				assert.Error(t, err)
-				assert.ErrorContains(soon, err, "or belongs to another one: Remove it")
+				assert.ErrorContains(soon, err, "or belongs to another one: Remove that member")
 			}, 20*time.Second, time.Millisecond)
 		}
 		require.NoError(t, c.Member(1).Add(within(t, 30*time.Second), 4, c.join(4)), "the strangers keep no other member out")
@@ -296,7 +296,7 @@ func TestLoneFounderIsRefusedOnlyWhileItMayBeLost(t *testing.T) {
 			h := newHosts(t, 3, log.collects, joined)
 			tt.before(h)
 			startOld()
-			log.await(t, "a different data directory")
+			log.await(t, "another directory")
 			if h.members[1][7] == nil {
 				h.start(7, 1)
 			}

@@ -49,7 +49,7 @@ func TestHostReplaceReportsStoppedGroups(t *testing.T) {
 		require.NoError(t, h.members[1][2].Close())
 		h.startOn(3, replica.Group{ID: 1})
 		h.startOn(3, replica.Group{ID: 2})
-		require.EqualError(t, replace(), "replica: host 2 was not replaced in 1 of 2 groups: group 2 does not run on this host (closed); start it, or call Remove if the group is no longer needed")
+		require.EqualError(t, replace(), "replica: host 2 was not replaced in 1 of 2 groups: group 2 does not run on this host (closed); start the group, or call Remove if the group is no longer needed")
 
 		h.start(2, 1)
 		require.NoError(t, replace())

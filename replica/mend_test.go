@@ -416,7 +416,7 @@ func TestMendThatFailsPausesAndLimitsTheLog(t *testing.T) {
 		c.report(3)
 		time.Sleep(8 * time.Second)
 		bad.with(func() { assert.Less(t, bad.restores, 8) })
-		require.Contains(t, statusOf(c.Member(2)).MustStay, "corrupt")
+		require.Contains(t, statusOf(c.Member(2)).MustStay, "damaged")
 		require.ErrorIs(t, c.Member(1).Remove(within(t, time.Second), 2), replica.ErrNoEffect)
 		c.restart(2, func() { c.write(1, 1) })
 		for range 20 {

@@ -360,5 +360,5 @@ func TestStatusOfBothSidesOfASplit(t *testing.T) {
 	status, _, stderr := user{t: t}.run("status --url " + strings.Join(urls, ","))
 	require.Equal(t, cli.ExitCritical, status)
 	require.Regexp(t, "(?s)member 1 was recovered.*this member was recovered.*one cluster at a time, .* --url", stderr)
-	require.Equal(t, 2, strings.Count(stderr, "says:"))
+	require.Equal(t, 2, strings.Count(stderr, "reports:"))
 }

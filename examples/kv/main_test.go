@@ -85,7 +85,7 @@ func TestRequests(t *testing.T) {
 		{"PUT", "keys/%ff", "", 400, "UTF-8"},
 		{"PUT", "keys/a", strings.Repeat("x", 1<<20+1), 400, "1 MiB"},
 		{"POST", "keys/a", "", 405, "Not Allowed"},
-		{"PUT", "members/x", c.address(4), 400, "an id"},
+		{"PUT", "members/x", c.address(4), 400, "member id must be"},
 		{"PUT", "members/4", "nowhere", 400, "an address"},
 		{"PUT", "members/2", c.address(4), 409, "has been used"},
 		{"DELETE", "members/9", "", 404, "no such member"},

@@ -135,8 +135,8 @@ func (c Cluster) regainMajority() string {
 	if len(c.Older)+len(c.Recovered) > 0 {
 		return Restart("member", c.Silent, c.Older, c.Recovered)
 	}
-	return fmt.Sprintf("Start %s again with the existing data directories: "+
-		"if they keep running after the restart, nothing is lost.", Named("member", c.Silent))
+	return fmt.Sprintf("Start %s again with the existing data directories. "+
+		"Unless a restarted member stops with an error about its data, nothing is lost.", Named("member", c.Silent))
 }
 
 // Restart says how silent members or hosts come back. Those in `older` have ended on an older copy of their directory,

@@ -27,7 +27,7 @@ func TestListenWaitsForAddress(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		require.ErrorIs(t, m.listen(ctx), context.Canceled)
-		require.Contains(t, log.String(), "give "+flag)
+		require.Contains(t, log.String(), "set a local one with "+flag)
 		if m.peerListener != nil {
 			require.NoError(t, m.peerListener.Close())
 		}

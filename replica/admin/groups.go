@@ -338,7 +338,8 @@ var groupAdvice = [none]string{
 	stopped: "This host does not run %s. If such a group was moved to another host or deleted, call Host.Remove. " +
 		"Otherwise fix the cause, and start the group again.",
 	split: "Split brain after a recovery: decide immediately which cluster to keep for %s.",
-	noMajority: "Writes cannot complete in %s. Restart the unreachable hosts with their existing data: if they keep running, nothing is lost. " +
+	noMajority: "Writes cannot complete in %s. Restart the unreachable hosts with their existing data. " +
+		"Unless one of them then stops with an error about its data, nothing is lost. " +
 		"If no majority can come back, because disks are permanently lost or hold older copies of the data, see “raftctl recover”.",
 	tooFewFit: "Writes may not complete, because too many members are unhealthy in %s.",
 	diverged: "The members' states differ in %s. Look for nondeterminism in the state machine's Apply. " +

@@ -129,7 +129,7 @@ func TestEncodeRefusesUndecodableCommands(t *testing.T) {
 		"nil pointer":           {try[*faulty](nil), "panics"},
 		"marshal panics":        {try(faulty{Defect: "marshal panics"}), "panics: as asked"},
 		"unmarshal panics":      {try(faulty{Defect: "unmarshal panics"}), "panics: as asked"},
-		"unmarshal fails":       {try(faulty{Defect: "unmarshal fails"}), "decode it: as asked"},
+		"unmarshal fails":       {try(faulty{Defect: "unmarshal fails"}), "decode it after encoding: as asked"},
 	} {
 		if assert.ErrorContains(t, tt.err, tt.want, name) {
 			assert.Less(t, len(tt.err.Error()), 400, name)

@@ -40,8 +40,8 @@ func ExplainLoss(who string, err error) error {
 		return err
 	}
 	return fmt.Errorf("replica: this %s has lost data and must be replaced: %w. If no majority is left, keep all "+
-		"data directories, and use Recover on a member whose data is intact. As a last resort, when no member has "+
-		"intact data: %s", who, err, salvage)
+		"data directories, and use Recover on a member whose data is intact. If no member has intact data, "+
+		"restore a backup into a new cluster; or, to lose less: %s", who, err, salvage)
 }
 
 // AsDataLoss returns an error with the text of err that matches raft.ErrDataLoss, too. Use it only for bytes that were

@@ -32,7 +32,7 @@ func (d *Damage) Remedies() string {
 // Alone returns the error of a member that has no other one to ask.
 func (d *Damage) Alone() error {
 	return fmt.Errorf("%w. The cluster has no other member to copy an intact state from. To repair this member, "+
-		"%s. Alternatively, restore a backup into a new cluster", d, d.Remedies())
+		"%s. Alternatively, replace the cluster with a new one, and restore a backup", d, d.Remedies())
 }
 
 func (f *flaw) explain() string {

@@ -147,7 +147,8 @@ func remedyOfCertificate(err error) string {
 	case errors.As(err, &x509.HostnameError{}):
 		return "the certificate of that member must name the host in its address"
 	case errors.As(err, &x509.UnknownAuthorityError{}):
-		return "add that member's CA to RootCAs and ClientCAs, or give that member a certificate signed by a CA that they contain"
+		return "add that member's CA to RootCAs and ClientCAs (with package certs, to the CA file), " +
+			"or give that member a certificate signed by a CA that this member trusts"
 	}
 	return "check the certificate of that member"
 }

@@ -158,7 +158,7 @@ func TestCommandThatChangesOnItsWay(t *testing.T) {
 		n, _ := c["n"].(int)
 		l.Items[0] += n
 		return 0
-	}), commandChanges, "would arrive as float64")
+	}), commandChanges, "would be decoded as float64")
 	assert.Nil(t, tryStack(t, draw, func(_ *stack[boxed, string], c boxed) string { return fmt.Sprint(c["n"]) }))
 
 	ignore := func(*stack[boxed, int], boxed) int { return 0 }
