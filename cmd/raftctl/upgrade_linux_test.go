@@ -41,6 +41,20 @@ var (
 // .ci/run runs this test, so keep it short.
 func TestUpgradeFromLastRelease(t *testing.T) { testUpgradeLoop(t, released.Last()) }
 
+// An operator may upgrade raftctl last, so the old one must understand the status of new members.
+func TestUpgradeWithRaftctlOfLastRelease(t *testing.T) {
+	last := released.Last()
+	for name, program := range map[string]example{"replica": countersExample, "raftsql": jobsExample} {
+		t.Run(name, func(t *testing.T) {
+			u := startUpgrade(t, last.Commit, program)
+			u.build(released.Source(t, last.Commit), "./cmd/raftctl", "old-raftctl")
+			u.shell(`cp "$BUILT/old-raftctl" "$(command -v raftctl)"`)
+			u.runLoop()
+			u.checkWrites()
+		})
+	}
+}
+
 func TestUpgradeFromEarlierReleases(t *testing.T) {
 	releases := released.Since("0.5")
 	for _, r := range releases[:len(releases)-1] {
