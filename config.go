@@ -57,8 +57,9 @@ type Config struct {
 	// 2*ElectionTick) ticks (thesis §3.4). ElectionTick must be greater than HeartbeatTick, and at
 	// most 2^30. Default 10.
 	//
-	// If a member needs half of ElectionTick or more to store a term or vote, its timeouts grow until
-	// a leader is known.
+	// On a slow disk, elections could keep timing out before the votes are stored. So if storing a term or
+	// vote takes ElectionTick/2 ticks or more, the member lengthens its election timeout until a leader is
+	// known.
 	ElectionTick int
 
 	// HeartbeatTick is the number of ticks between heartbeats. Default 1.
@@ -142,8 +143,9 @@ type Config struct {
 	// Rand is the source of random numbers for election timeouts. By default, a timeout is computed
 	// from ID, term, log and time in ticks, so that equal inputs give equal outputs.
 	//
-	// With many groups, these inputs are often equal, and the same ID may win the election in many
-	// of them. So give each group its own source, such as rand.New(rand.NewPCG(group, ID)).
+	// If an application runs many Raft groups, these inputs are often the same in all of them, so one
+	// server may become the leader of many groups. So give each group its own source, such as
+	// rand.New(rand.NewPCG(group, ID)).
 	Rand Rand
 
 	// Yield is an optional hook that improves batching: it lets other goroutines run before a Node

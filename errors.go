@@ -54,8 +54,8 @@ var (
 	// ErrLeaseReads: ForgetLeader was called although Config.LeaseReads is set. That is not allowed,
 	// because the leader's lease relies on the follower not voting for another member.
 	ErrLeaseReads = errors.New("raft: lease reads rely on the leader that would be forgotten")
-	// ErrAck: AckAppend or AckApply was called with a mark or an index that no Ready has delivered yet. The
-	// call was ignored.
+	// ErrAck: the caller acknowledged work that no Ready has delivered yet. It passed too high a
+	// Ready.Mark to AckAppend, or too high an index to AckApply. The call was ignored.
 	ErrAck = errors.New("raft: acknowledgement of what was not handed out")
 	// ErrDataLoss: this member lost durable data, or its log contradicts committed entries. It has stopped
 	// permanently. Replace it with an empty member with a new id. See DataLossError.

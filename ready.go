@@ -42,8 +42,8 @@ type Ready struct {
 	//   - a new term, vote or HardState.Incarnation;
 	//   - a commit index that allows a configuration change to be applied.
 	//
-	// If MustSync is false, at most HardState.Commit and CatchUp have changed, and it is safe to
-	// lose these changes in a crash.
+	// If MustSync is false, the write changes at most the fields Commit and CatchUp of the HardState, and
+	// it is safe to lose these changes in a crash.
 	MustSync bool
 
 	// Mark is the sequence number of this Ready's write (Snapshot, Entries and HardState). Pass it to

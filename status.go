@@ -23,8 +23,9 @@ type BasicStatus struct {
 	Durable uint64
 	// LeadTransferee is the member to which this leader is transferring leadership, or None.
 	LeadTransferee uint64
-	// ConfigVersion counts how often the configuration was set since this member was started.
-	// If it has not changed, Status.Config has not changed either.
+	// ConfigVersion is a local counter that increases whenever this member installs a membership
+	// configuration. It starts over at each restart. Use it to detect changes cheaply: while it stays the
+	// same, so does Status.Config.
 	ConfigVersion uint64
 	// ConfigSettled tells when it is safe to shut down removed members. It is true if this member is the
 	// leader, and a majority of the current configuration has durably recorded that this configuration is

@@ -66,8 +66,8 @@ type Progress struct {
 	// RepeatAt is the earliest tick of the leader's clock at which a heartbeat response may make the leader
 	// resend an append to this follower. It limits such retransmissions to one per heartbeat interval.
 	RepeatAt uint64
-	// SentCommit is the highest commit index that the follower can learn from the appends sent to it so
-	// far.
+	// SentCommit is the highest commit index that the leader has sent to the follower in an append. It is
+	// capped at that append's last index, because the follower cannot commit beyond it.
 	SentCommit uint64
 	// These fields are used only with raft.Config.FollowerCommit, with which the leader may permit a
 	// follower to commit entries on its own. Awaited is the highest index that the follower is waiting to
@@ -186,8 +186,8 @@ func (p *Progress) leap(rejected, first uint64) {
 	p.Next = min(p.Next, max(next, first, p.Match+1))
 }
 
-// BecomeProbe starts to search for the last matching entry. The first probe is at Match, or at the
-// index of the snapshot that was sent.
+// BecomeProbe switches to state Probe, in which the leader searches for the last entry that both logs
+// share. The next append starts after Match, or after PendingSnapshot if that is higher.
 func (p *Progress) BecomeProbe() {
 	p.Next = max(p.Match, p.PendingSnapshot) + 1
 	p.enter(Probe)

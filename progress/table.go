@@ -21,8 +21,9 @@ func (t Table) Get(id uint64) *Progress {
 	return nil
 }
 
-// Configure returns a table of the members of cfg. Members that are in t keep their progress. New
-// members start in state Probe, with the given next index and epoch.
+// Configure returns the table to use after a membership change, with one Progress for each member of
+// cfg. Members that are already in t keep their progress. New members start in state Probe, with
+// Progress.Next and Progress.Epoch set from the arguments.
 func (t Table) Configure(cfg confchange.Config, next, epoch uint64) Table {
 	members := cfg.Members()
 	out := make(Table, 0, len(members))

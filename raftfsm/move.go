@@ -75,9 +75,9 @@ func Move[M wrapping](ctx context.Context, m *replica.Member[M, Command, any], f
 }
 
 // MoveBack exports the state for a migration back to hashicorp/raft. It writes a snapshot to the given store, which
-// must be empty, and returns the snapshot's id. Pass the results of to.Open(id) to hashicorp's Raft.Restore. Log
-// indexes then continue after the snapshot's Index, but terms do not continue from its Term, so the FSM may see
-// lower terms than before.
+// must be empty, and returns the snapshot's id. Pass the results of to.Open(id) to hashicorp's Raft.Restore. The
+// hashicorp/raft cluster then assigns log indexes above the snapshot's Index. But it keeps its own term, so the FSM
+// may see lower values of Log.Term than before the migration.
 func MoveBack[M wrapping](ctx context.Context, m *replica.Member[M, Command, any], to raft.SnapshotStore) (id string, err error) {
 	existing, err := to.List()
 	if err != nil {

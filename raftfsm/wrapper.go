@@ -72,8 +72,9 @@ func (c *Command) UnmarshalBinary(encoded []byte) error {
 // new cluster, whose log starts over. It is part of the replicated state, so a command gets the same index and term
 // on every member and in every replay.
 //
-// Progress is zero until [Move] is called, or a command without Command.Former is applied. Until then, a Machine
-// behaves exactly like the sample wrapper from the manual of version 0.6.
+// For compatibility, Progress stays zero until [Move] is called, or a command in the current encoding
+// (Command.Former is false) is applied. Until then, a Machine behaves exactly like this package's predecessor, the
+// sample FSM wrapper in the manual of version 0.6.
 type Progress struct {
 	Offset  replica.Position // added to a log entry's index and term before the FSM sees them
 	Last    replica.Position // upper bound on the indexes and terms that the FSM has seen

@@ -127,8 +127,8 @@ type Config struct {
 	// The Transport calls it for every connection, dialled or accepted. VerifyPeer requires
 	// Config.TLS. Default: a peer with any verified certificate may use any id.
 	//
-	// If Config.TLS has no client certificate, the Transport also accepts connections from peers
-	// without one. For an accepted connection, cs may then hold no certificate, or an unverified one.
+	// If Config.TLS has no client certificate, the Transport does not require one from peers either. For
+	// an incoming connection, the connection state cs may then hold no certificate, or an unverified one.
 	VerifyPeer func(id uint64, cs tls.ConnectionState) error
 
 	// DialContext opens connections to peers. It must not add TLS: the Transport does that itself if
@@ -171,9 +171,9 @@ type Config struct {
 	// Default 4096.
 	QueueLength int
 
-	// QueueBytes limits the memory that entries use in the queue of each stream, in bytes. An empty
-	// queue accepts a message of any size. Forwarded proposals may use the same amount again, so
-	// that they take no space from appends. Default 64 MiB.
+	// QueueBytes limits the memory, in bytes, that log entries may use in each of a peer's send queues. An
+	// empty queue accepts a message of any size. Forwarded proposals have a separate budget of the same
+	// size, so that they take no space from appends. Default 64 MiB.
 	QueueBytes int
 
 	// BatchBytes limits how many queued messages are combined into one network write: a batch is written

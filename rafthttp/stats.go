@@ -32,7 +32,9 @@ type PeerStats struct {
 	Snapshots SnapshotStats
 }
 
-// StreamStats describes one kind of stream between this member and one peer, in both directions.
+// StreamStats holds the counters for one class of messages exchanged with a peer: either appends and
+// proposals, or control messages such as heartbeats. Each class has its own connections, called
+// streams. The counters cover both sending and receiving.
 type StreamStats struct {
 	// Active: there is a connection to the peer. Since is the time of the last change of
 	// Active, and zero before the first connection.

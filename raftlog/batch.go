@@ -197,9 +197,10 @@ func (b *Batch) Compact(g *Group, index uint64) error {
 	return nil
 }
 
-// SetConfState stores the configuration after the entry with this index. It is for state machines
-// that keep their state on disk themselves: see Group.SetApplied. Write the batch before the state
-// machine makes the effect of that entry durable. Other state machines need only CreateSnapshot.
+// SetConfState stores the membership configuration that results from applying the entry with this
+// index, so that InitialState can return it after a restart. It is for state machines that keep their
+// state on disk themselves: see Group.SetApplied. Write the batch before the state machine makes the
+// effect of that entry durable. Other state machines need only CreateSnapshot.
 func (b *Batch) SetConfState(g *Group, index uint64, cs *raftpb.ConfState) error {
 	conf := confState{index: index, conf: proto.CloneOf(cs)}
 	if err := b.add(g, &record{kind: kindConfState, at: entryID{index: index}, conf: conf.conf}); err != nil {

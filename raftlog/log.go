@@ -139,11 +139,12 @@ func (l *Log) Group(id uint64) *Group {
 }
 
 // Settled reports whether the group has no pending writes: every record that was added to a Batch for it
-// has been written. Records from CreateSnapshot and SetConfState are ignored. Records in a batch that
-// Log.Write has rejected, for example with ErrFull, are still pending.
+// has been written. Unwritten records from CreateSnapshot and SetConfState do not count as pending.
+// Records in a batch that Log.Write has rejected, for example with ErrFull, are still pending.
 //
-// Do not start another raft.RawNode on the group before Settled returns true. No other goroutine may use
-// the group during the call.
+// To restart a group while the log stays open, wait until Settled returns true before you create the
+// new raft.RawNode. Otherwise it would start without the last writes of the old one. No other goroutine
+// may use the group during the call.
 func (l *Log) Settled(g *Group) bool {
 	l.writing.Lock()
 	defer l.writing.Unlock()

@@ -98,14 +98,16 @@ type Operation = cluster.Operation
 // map from keys to values.
 func RegisterModel() porcupine.Model { return cluster.RegisterModel() }
 
-// Marks counts how often runs reached certain situations ("sometimes" assertions). It shows which
-// situations a simulation has not tested.
+// Marks holds coverage counters for simulated runs. The simulator has a built-in list of named
+// situations that a test should reach, such as "a leader stepped down" or "a disk was lost", and Marks
+// counts how often each one occurred. A count of 0 shows what the runs have not tested.
 //
 // Names lists the situations that were reached, and Missing lists those that were not. Count returns
 // how often one situation was reached. Add adds the counts of another Marks.
 type Marks = marks.Marks
 
-// NewMarks returns an empty [Marks], which counts how often simulated runs reach certain situations.
+// NewMarks returns a set of coverage counters, all 0. Set it as Options.Marks to count how often a
+// simulation reaches each of the simulator's predefined situations, such as "a leader stepped down".
 func NewMarks() *Marks { return marks.NewMarks() }
 
 // Schedule is a replayable simulation: a cluster's Setup, and the Actions performed on it. If Fair is
@@ -134,16 +136,17 @@ func ParseSchedule(r io.Reader) (*Schedule, error) { return schedule.Parse(r) }
 // ErrSchedule is matched by the error that [ParseSchedule] returns for malformed input.
 var ErrSchedule = schedule.ErrSchedule
 
-// Impaired identifies a Member that stays faulty while the rest of the cluster must recover, at the
-// end of a Schedule. How says why: "down", "deaf" (receives no messages), "mute" (its messages are
-// lost) or "stalled" (its writes never end).
+// Impaired identifies a Member whose fault is permanent. At the end of a [Schedule], the simulator can
+// stop all other faults, and check that the cluster recovers without this member. How names the fault:
+// "down", "deaf" (receives no messages), "mute" (its messages are lost) or "stalled" (its writes never
+// end).
 type Impaired = schedule.Impaired
 
 // Outcome is the result of replaying a schedule. Violation is the first broken rule, or nil. Done is
 // the number of actions performed. Commits is the highest committed index.
 type Outcome = schedule.Outcome
 
-// GoTest describes a Go test that repeats a schedule.
+// GoTest holds the options for generating the source of a Go test that replays a [Schedule].
 //
 //   - Package defaults to raft_test. Name defaults to a name made from the broken rule.
 //   - StateMachine and Workload are Go expressions for the run's custom state machine and workload,
@@ -161,8 +164,9 @@ type GoTest = schedule.GoTest
 // [ActionKind] explains each kind.
 type Action = cluster.Action
 
-// Selector describes a message by its contents, so that a replay finds the message even if other
-// actions were removed from the schedule. If several messages fit equally well, the oldest is used.
+// Selector identifies the in-flight message that an [Action] delivers, drops or duplicates. It matches
+// by contents, so that a replay still finds the message after other actions were removed to shorten the
+// schedule. If several messages fit equally well, the oldest is used.
 //
 // Type, From, To, Term, Index, LogTerm, Commit, Reject and Context are as in a raftpb.Message.
 // Entries is the number of entries. Digest distinguishes messages whose other fields are equal; a

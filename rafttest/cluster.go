@@ -65,8 +65,8 @@ func NewCluster[M replica.Machine[C, R], C, R any](t testing.TB, n int, create f
 	return c
 }
 
-// Member returns the member with this id, from its latest start. If the member has stopped since then,
-// its methods return errors.
+// Member returns the member with this id. Each restart creates a new instance, and Member returns the
+// latest one. If that instance has stopped, its methods return errors.
 func (c *Cluster[M, C, R]) Member(id uint64) *replica.Member[M, C, R] {
 	c.t.Helper()
 	c.mu.Lock()

@@ -87,8 +87,8 @@ type MachineFailure struct {
 	Rule   Rule
 	Detail string
 	Seed   uint64
-	// Schedule is a value for Machine.Schedule that repeats the failure. It is "" if the failure was
-	// found without a cluster.
+	// Schedule is a value for Machine.Schedule that repeats the failure. It is "" if the failure was found
+	// before the cluster simulation, when standalone copies of the state machine were compared.
 	Schedule string
 	// Events is the number of simulated events in the schedule that reproduces the failure.
 	Events int
@@ -110,8 +110,8 @@ const (
 	SingleCopy Rule = machine.SingleCopy
 	// AppliedOnce: a command takes effect at most once, and not at all if its client got ErrNoEffect.
 	AppliedOnce Rule = machine.AppliedOnce
-	// OneHistory: all members that take part in a group belong to the same cluster, and still have
-	// everything that they have stored.
+	// OneHistory: a Raft group never splits into separately bootstrapped clusters, and no member takes
+	// part in it after losing data that it had stored.
 	OneHistory Rule = machine.OneHistory
 	// Roles: each member is a voter or a non-voter, as the latest membership change for it requested, and
 	// a non-voter is never elected.

@@ -235,8 +235,9 @@ func (n *Network) StartHost(id uint64, configure ...func(*replica.Config)) (host
 	return host
 }
 
-// Running reports whether a process was started for this id, and has not stopped. It does not notice
-// if the test closes a Host directly, so use Stop instead.
+// Running reports whether a member or host was started on the server with this id, and has not stopped.
+// If the value that you returned to [Network.Run] has no Done method, Running cannot detect that the
+// test has closed it directly. Close such a value with [Network.Stop].
 func (n *Network) Running(id uint64) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -31,15 +31,16 @@ import (
 // [The manual]: https://github.com/raft/raft/blob/main/docs/core/testing.md
 type Program struct {
 	// Start starts a member from the data on its server. It is called again after each crash. If it waits
-	// for other members, it needs a timeout, because a crash during Start disconnects that call from the
-	// network permanently. Let the member compact its log about every 20 entries, so that snapshots are
-	// tested.
+	// for other members, it must use a timeout: if the server crashes while Start runs, that call loses
+	// its network access for good, and would otherwise wait forever. Let the member compact its log about
+	// every 20 entries, so that snapshots are tested.
 	Start func(Server) (Process, error)
 	// Members is the number of initial members, at most 9. Their ids begin at 1. Default 3.
 	Members int
 	// SyncTime is the usual duration of a sync on Server.FS. A few milliseconds let writes overlap with
-	// other work, and enable slow-disk faults. The default is 0, because virtual time stops if a goroutine
-	// waits for a mutex that is held during a sync.
+	// other work, and enable slow-disk faults. The default is 0, because any other value can hang a
+	// program that holds a mutex during a sync: virtual time (testing/synctest) does not advance while
+	// another goroutine waits for that mutex.
 	SyncTime time.Duration
 	// Timeout is the longest time that a call of a Process may take. Some clients give up sooner.
 	// Default: six election timeouts.
@@ -95,8 +96,8 @@ type Process struct {
 	Do func(ctx context.Context, command []byte) ([]byte, error)
 	// Query performs a linearizable read.
 	Query func(ctx context.Context, question []byte) ([]byte, error)
-	// Operate is called at random times during a run. It may do what an operator would, such as transfer
-	// the leadership or demote a voter.
+	// Operate is an optional hook that the test calls at random times on a running member. Use it to
+	// perform administrative operations, such as transferring leadership or demoting a voter.
 	Operate func(ctx context.Context, r *rand.Rand)
 	// Add adds a member that was started with Server.Join. The test retries the call, on any member, until
 	// the membership change has taken effect.

@@ -33,8 +33,9 @@ type Failure struct {
 	byChance bool
 }
 
-// Report performs a run that is expected to break a rule. It shortens the schedule of the run, at most
-// until ctx is done, and writes these files into dir:
+// Report reruns a failing simulation, and writes files for debugging it. It minimizes the run's
+// schedule (its list of actions), and stops minimizing early if ctx is done. It writes these files into
+// dir:
 //
 //	schedule.txt      the short schedule, for ParseSchedule
 //	trace.txt         what happens in the short schedule, a line for each event

@@ -69,12 +69,13 @@ const (
 	// VotersWait: a member that has voted for another member does not campaign by its own timer
 	// within the minimum election timeout (§5.2).
 	VotersWait Rule = cluster.VotersWait
-	// AnswersFit: a heartbeat response has the context and the epoch of the heartbeat. The epoch
+	// AnswersFit: a heartbeat response echoes the Context and Epoch fields of the heartbeat. The epoch
 	// (Message.Epoch) is a number by which the leader recognizes messages from before a member's removal.
 	// If a member is removed and added again, the leader gives it a new epoch. Once the member knows the
 	// new epoch, it ignores messages with the old one.
 	AnswersFit Rule = cluster.AnswersFit
-	// LeaderIsTold: the library reports each change of leader, and each change of a member's role.
+	// LeaderIsTold: the library notifies the application of each change of leader, and of each change of a
+	// member's role.
 	LeaderIsTold Rule = cluster.LeaderIsTold
 	// QuorumKeepsLeader: with check-quorum, a leader steps down if it has not heard from a quorum
 	// for two election timeouts (thesis §6.2).
@@ -110,7 +111,8 @@ const (
 	Convergence Rule = cluster.Convergence
 	// Progress: after faults end, new writes and reads succeed.
 	Progress Rule = cluster.Progress
-	// Calm: an idle cluster sends few messages.
+	// Calm: there are no message storms. An idle cluster sends only a few messages per member and tick,
+	// and messages do not keep triggering new messages forever.
 	Calm Rule = cluster.Calm
 	// ReadsAreAnswered: every read gets a result or an error.
 	ReadsAreAnswered Rule = cluster.ReadsAreAnswered

@@ -36,7 +36,8 @@ type Result struct {
 	// Undecided: it is unknown whether the responses to the clients were linearizable, because the check
 	// took longer than ten seconds. No rule is known to be broken.
 	Undecided bool
-	// Events is the number of actions, Messages the number of messages sent.
+	// Events is the number of simulation steps, such as ticks, deliveries and crashes. Messages is the
+	// number of messages sent.
 	Events, Messages uint64
 	// VirtualTime is the duration of the run in virtual time.
 	VirtualTime time.Duration
@@ -44,7 +45,8 @@ type Result struct {
 	Commits, Operations uint64
 }
 
-// Capture performs a run, and returns its result and a schedule that repeats it.
+// Capture runs one simulation, and returns its result and a [Schedule]: the recorded actions, from
+// which the run can be replayed.
 //
 // Some rules, such as that the cluster recovers, are checked only after the faults have ended. If
 // the run breaks such a rule, Schedule.Fair is set. A replay of a fair schedule ends all faults
@@ -72,7 +74,8 @@ type Options struct {
 	// Duration is the virtual time with faults; 0 means 6 seconds. It is divided into rounds. At
 	// the end of each round, the faults stop for a while, and the cluster must recover.
 	Duration time.Duration
-	// Faults are the rates of faults; nil means random rates, each of which is 0 for some seeds.
+	// Faults sets how often each kind of fault is injected. If it is nil, the rates are chosen at random
+	// from the seed, and some kinds may be turned off entirely.
 	Faults *Faults
 	// Setup configures the cluster; nil means a random one. Options.Seed replaces Setup.Seed.
 	// Options.Members replaces Setup.Members, unless Options.Members is 0.
@@ -85,9 +88,10 @@ type Options struct {
 	// checked.
 	Workload *Workload
 
-	// Marks, if set, counts interesting situations in the run, for example lost snapshots.
+	// Marks, if set, collects coverage: it counts how often the run reaches each of the simulator's
+	// predefined situations, such as a lost snapshot. Create it with [NewMarks].
 	Marks *Marks
-	// Pulse, if set, shows other goroutines the progress of the run.
+	// Pulse, if set, lets other goroutines, such as a watchdog, monitor the run's progress and stop it.
 	Pulse *Pulse
 }
 
@@ -142,8 +146,9 @@ type Faults struct {
 	// OtherOptions is the fraction of restarts after which the member uses the opposite PreVote setting.
 	OtherOptions float64
 
-	// SlowDisk is the mean time of a write, SlowApply the mean time to apply a batch. If SlowDisk is
-	// not 0, a run may end with a time in which every write takes about an election timeout or longer.
+	// SlowDisk is the mean time of a write, SlowApply the mean time to apply a batch. If SlowDisk is not
+	// 0, the simulator may add a final phase in which every write takes about an election timeout or
+	// longer, to check that the cluster can still keep and elect a leader.
 	SlowDisk, SlowApply time.Duration
 	// WriteError makes a write fail, which stops the member. LoseDisk destroys a disk. CorruptDisk
 	// corrupts one entry on a disk.
@@ -164,9 +169,9 @@ type Faults struct {
 	// members campaign or forget their leader. Each field is the rate of that operation.
 	Change, Transfer, Compact, Poke float64
 
-	// DropEpoch makes the transport clear the field Message.Epoch, as a transport that does not encode all
-	// fields would, during the whole run. The seed decides from which messages, unless Setup.DropEpoch
-	// does. Random faults never include it.
+	// DropEpoch simulates a transport that does not encode all fields: it clears Message.Epoch during the
+	// whole run. Setup.DropEpoch selects the affected message types; if it is 0, they are chosen from the
+	// seed. This fault is never enabled when the faults are chosen at random.
 	DropEpoch bool
 }
 
@@ -180,7 +185,8 @@ func DrawFaults(seed uint64) *Faults { return (*Faults)(sim.DrawFaults(seed)) }
 // Pulse lets other goroutines watch and stop a run. The zero value is ready for use by one run.
 type Pulse struct{ inner sim.Pulse }
 
-// Stop ends the run soon, with Result.Stopped. It may be called before the run begins.
+// Stop asks the simulation to end early, and does not wait for it. The run's Result then has Stopped
+// set. It may be called before the run begins.
 func (p *Pulse) Stop() { p.inner.Stop() }
 
 // Beats returns the number of actions that the run has started so far. A watchdog can poll it to

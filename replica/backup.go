@@ -11,8 +11,8 @@ import (
 
 // Backup writes a checksummed copy of the state to w, while the member keeps applying commands. The backup includes
 // every command that any member acknowledged before the call. After an error, discard the output; Restore would
-// reject it. Backup fails if a restore, or a snapshot from the leader, replaces the state while it runs. Neither
-// that nor cancelling ctx interrupts a blocked call of w.Write.
+// reject it. Backup fails if a restore, or a snapshot from the leader, replaces the state while it runs. A blocked
+// call of w.Write is never interrupted, not even if ctx is cancelled.
 //
 // Backup gives up if this member cannot catch up with the leader: it returns [ErrFull] after 2 seconds without disk
 // space, and context.DeadlineExceeded after 10 seconds without progress. The same limits apply to Restore,
@@ -34,8 +34,8 @@ func (m *Member[M, C, R]) Backup(ctx context.Context, w io.Writer) error {
 // The errors are like those of [Member.Do]. Cancelling ctx does not interrupt a blocked call of r.Read.
 //
 // If this member crashes during the restore, the cluster resumes commands after about 2 seconds. If the transfer
-// stalls for 30 seconds, Restore fails without effect. Input that ends in the backup format but has no valid backup
-// header is rejected as corrupt, rather than treated as a raw snapshot.
+// stalls for 30 seconds, Restore fails without effect. If the input ends like a backup but has no valid backup
+// header, Restore rejects it as a corrupt backup, instead of treating it as a raw snapshot.
 func (m *Member[M, C, R]) Restore(ctx context.Context, r io.Reader, scratch M) error {
 	switch own, other := reflect.ValueOf(m.typed.Machine), reflect.ValueOf(scratch); {
 	case !other.IsValid() || isReference(other) && other.IsNil():

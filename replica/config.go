@@ -40,10 +40,10 @@ type Config struct {
 	Address string
 	Peers   []string
 
-	// Join prevents this member from bootstrapping a new cluster by itself. With an empty Dir, the member waits
-	// until an existing cluster adds it, or until the initial members of a new cluster list it in their Members.
-	// Its own Members must list this member, and may also list members of that cluster. Set Join on every member
-	// that is added later, and also on the initial members after the first membership change. See
+	// Join prevents this member from bootstrapping a new cluster by itself. With an empty Dir, the member waits until
+	// an existing cluster adds it, or until other members bootstrap a new cluster and list it in their Config.Members.
+	// On the joining member, Config.Members must include the member itself; listing the others is optional. Set Join
+	// on every member that is added later, and also on the initial members after the first membership change. See
 	// https://github.com/raft/raft/blob/main/docs/operate/members.md.
 	Join bool
 
@@ -108,10 +108,10 @@ type Config struct {
 	// the leader. Quiesce must be the same on each host.
 	Quiesce bool
 
-	// SnapshotBytes is the number of bytes of commands after which a snapshot is taken. If the last
-	// snapshot is larger than SnapshotBytes, its size is used instead. A member stores two snapshots,
-	// and the log since the older one. A Host with many groups takes snapshots earlier, so that its
-	// log stays small. Default 8 MiB.
+	// SnapshotBytes is the number of bytes of commands after which a snapshot is taken. If the last snapshot is larger
+	// than SnapshotBytes, its size becomes the threshold, so that a large state is written less often. A member stores
+	// two snapshots, and the log since the older one. A Host with many groups takes snapshots earlier, so that its log
+	// stays small. Default 8 MiB.
 	SnapshotBytes int64
 
 	// SnapshotRate limits how many bytes per second are written to snapshots, and how many are sent

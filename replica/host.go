@@ -139,8 +139,9 @@ func (h *Host) Remove(group uint64) error {
 }
 
 // Replace replaces an old host with a new one, in every group of this host. The argument former is the old host's
-// id. It is like calling [Member.Replace] for each group. The groups must be running both here and on the new host;
-// the old host may be down. If id is 0, Replace asks the host at address for its id.
+// id; id and address identify the new host. Replace is like calling [Member.Replace] for each group. The groups
+// must be running both here and on the new host; the old host may be down. If id is 0, Replace asks the host at
+// address for its id.
 //
 // If Replace fails in some groups, it continues with the others, and the error says how many failed. A group that
 // has data here but does not run counts as failed, unless its member has stopped with [ErrRemoved]. After an error,

@@ -19,8 +19,9 @@ type HostMetrics struct {
 	// Leading is the number of groups that this host leads. Leaderless is the number of groups
 	// that run here and have no leader, as far as this host knows.
 	Leading, Leaderless int
-	// Degraded is the number of running groups with a member whose host has sent nothing for 20 ticks. Resting is
-	// the number of idle groups that have paused their heartbeats: see Config.Quiesce.
+	// Degraded is the number of running groups with an unresponsive member: one from whose host nothing has been
+	// received for 20 ticks. Resting is the number of idle groups that have paused their heartbeats: see
+	// Config.Quiesce.
 	Degraded, Resting int
 	// Diverged is the number of running groups whose members have different states: see Member.Verify. Differing is
 	// the number of running groups whose snapshots differ, although their states may be equal: see

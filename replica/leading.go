@@ -15,8 +15,8 @@ import (
 // state, decide, and propose, without another leader deciding in between.
 //
 // Likewise, a membership change requested with that context is not made if leadership is lost before the change
-// starts. If the change was made, the call keeps waiting for a majority to learn of it, for up to 30 ticks after
-// leadership is lost.
+// starts. If leadership is lost after the change was made, the call does not fail at once: it waits up to 30 more
+// ticks for a majority to confirm the change, and succeeds if one does.
 //
 // The context is not a lease: another member may become leader before it is cancelled. To protect a side effect
 // outside the state machine, pass [Term] as a fencing token, and have the receiver reject terms lower than the

@@ -28,9 +28,10 @@ type Machine[C, R any] interface {
 	// Snapshot captures the current state, and returns a function that writes it out. Apply may be called while
 	// that function runs, so Snapshot must copy everything that Apply may change.
 	//
-	// The returned function is always called exactly once. So it can release a lock or end a transaction, even one
-	// that other methods are waiting for. During Member.Backup or Member.Verify, several such functions may run
-	// concurrently. Before calling Restore, the member waits for them to return, and may make their writes fail.
+	// The returned function is always called exactly once. So Snapshot may take a lock or begin a transaction, and
+	// rely on the returned function to release it, even if other methods block on it meanwhile. During Member.Backup
+	// or Member.Verify, several such functions may run concurrently. Before calling Restore, the member waits for them
+	// to return, and may make their writes fail.
 	Snapshot() (func(io.Writer) error, error)
 
 	// Restore replaces the whole state. Its input was written by a function that Snapshot returned.

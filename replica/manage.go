@@ -47,7 +47,9 @@ type ChangeOption int
 // If that happens, the cluster is unavailable until enough voters are back. Without Force, the leader rejects such
 // a change, and treats a voter as down if it has announced a planned stop ("raftctl ok-to-stop").
 //
-// With Force, the call also waits at most 30 ticks for a majority to learn that the change is committed.
+// Normally, a membership change returns nil only once a majority of the voters has recorded that the change is
+// committed. A forced change may leave no such majority, so Force limits that wait to 30 ticks (see Config.Tick).
+// The call then returns nil even without the confirmation.
 const Force ChangeOption = 1
 
 // NonVoter makes Add and Replace add a member that never votes or leads. A non-voter replicates the state and
@@ -68,20 +70,22 @@ func changeOptions(options []ChangeOption) host.ChangeOptions {
 // address for 20 ticks, or if ctx is done before it responds.
 //
 // Add and the other membership changes return errors like those of [Member.Do]. After [ErrUnknownOutcome], retry
-// the call. They return nil only once a majority of the voters has durably recorded that the change is committed.
-// From then on, it is safe to lose the leader and any removed members.
+// the call. Unless [Force] is used, they return nil only once a majority of the voters has durably recorded that
+// the change is committed. From then on, it is safe to lose the leader and any removed members.
 func (m *Member[M, C, R]) Add(ctx context.Context, id uint64, address string, options ...ChangeOption) error {
 	return m.member.Add(ctx, id, address, changeOptions(options))
 }
 
-// Replace adds a new member in place of an old one. The argument former is the old member's id. The old member is
-// removed at the moment when the new one has caught up and becomes a voter.
+// Replace adds a new member in place of an old one. The argument former is the old member's id; id and address
+// identify the new member. The old member is removed at the moment when the new one has caught up and becomes a
+// voter.
 //
-// If the old member is a non-voter, the new one becomes a non-voter too. If the new member has already joined as a
-// voter, it is demoted only if the cluster uses Config.Peers, where new members join automatically.
+// If the old member is a non-voter, the new one inherits that role, unless it is already a voter. With
+// Config.Peers, it inherits the role even then, and is demoted: such members join automatically, so the new one may
+// have become a voter just because it started before the call.
 //
 // If id is 0, Replace asks the host at address for its id, as Add does. If the old member is still running at that
-// address, Replace waits for the new one.
+// address, Replace waits until the new member responds there instead.
 func (m *Member[M, C, R]) Replace(ctx context.Context, former, id uint64, address string, options ...ChangeOption) error {
 	return m.member.Replace(ctx, former, id, address, changeOptions(options))
 }

@@ -17,9 +17,9 @@ func (m *Member[M, C, R]) ReportDamage(cause error) { m.member.ReportDamage(caus
 // a warning, but keeps serving. Call ReportFlaw(nil) once the whole state is readable again.
 //
 // If cause matches raft.ErrDataLoss, the member starts a repair, as after [Member.ReportDamage], as soon as another
-// member offers an intact state. ReportFlaw then blocks until the repair starts, but no longer than 10 ticks after
-// the first such report. If the repair starts in that time, a retry of the failed operation waits for it instead of
-// failing again.
+// member offers an intact state. For such a cause, ReportFlaw blocks until the repair starts, or until 10 ticks
+// have passed since the corruption was first reported. This lets the caller retry the failed operation: once the
+// repair has started, the retry waits for the repaired state instead of failing again.
 func (m *Member[M, C, R]) ReportFlaw(cause error) { m.member.ReportFlaw(cause) }
 
 // Resumer is implemented by a [Persistent] state machine that can keep serving while part of its state is corrupt.

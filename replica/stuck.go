@@ -2,10 +2,12 @@ package replica
 
 import "context"
 
-// UnlessStuck calls f with a context that is cancelled if this member cannot catch up with the leader, within the
-// time limits described at [Member.Backup]. A storage layer such as raftsql uses it so that its administrative
-// operations do not hang. If f then returns context.Canceled, UnlessStuck returns the reason for the cancellation
-// instead. That error still matches [ErrNoEffect] or [ErrUnknownOutcome] if the error of f does.
+// UnlessStuck calls f, and cancels f's context if this member is stuck: it cannot catch up with the leader, because
+// its disk is full or it makes no progress. [Member.Backup] gives the time limits. A storage layer such as raftsql
+// uses UnlessStuck so that its administrative operations do not hang.
+//
+// UnlessStuck returns the error of f. If that is context.Canceled because the member was stuck, it is replaced by
+// an error that says why. The new error matches [ErrNoEffect] or [ErrUnknownOutcome] if the error of f does.
 func (m *Member[M, C, R]) UnlessStuck(ctx context.Context, f func(context.Context) error) error {
 	return m.member.UnlessStuck(ctx, f)
 }

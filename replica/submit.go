@@ -26,14 +26,16 @@ func (f *Future[R]) Result() (result R, err error) {
 }
 
 // Submit is like Do, but does not wait for the result. It waits only while 8,192 calls or 32 MiB of submitted
-// commands are in flight. ctx limits the whole command, so do not cancel it before the Future is done.
+// commands are in flight. ctx still applies to the command after Submit has returned, so do not cancel it before
+// the Future is done.
 //
 // Commands submitted to one Member are applied in the order of submission, even across leader changes. A later Do
 // on that Member is also ordered after them.
 //
-// A failed command does not stop later ones. After [ErrNoEffect], it is skipped; after [ErrUnknownOutcome], it is
-// either applied in order or skipped. Cancellation is the exception: if a command is skipped because its context is
-// done, so are all later commands with that context or one derived from it, including those passed to Do.
+// A failed command does not stop later ones. A command that fails with [ErrNoEffect] is skipped. One that fails
+// with [ErrUnknownOutcome] is either applied in its original order or skipped. Cancellation is the exception: if a
+// command is skipped because its context is done, so are all later commands with that context or one derived from
+// it, including those passed to Do.
 //
 // If so many callers cancel that most work is wasted, the member sheds load: a command may fail with
 // [ErrOverloaded] while later commands proceed. A command is not shed in this way if its context cannot be

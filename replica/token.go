@@ -66,12 +66,12 @@ func (m *Member[M, C, R]) Seen() Token { return Token{m.member.Seen()} }
 // member.
 //
 // If this member has reached the token, ReadAfter sends no message, and needs no majority. The state may then lag
-// arbitrarily far behind the writes of other clients. Otherwise, or if the token is from another cluster, it is the
-// same as [Member.Read].
+// arbitrarily far behind the writes of other clients. If this member has not reached the token, or the token is
+// from another cluster, ReadAfter is the same as [Member.Read].
 //
-// After startup, ReadAfter waits until this member has replayed its log, even with the zero Token. That needs no
-// majority, but without one the state may lack the last commands from before the restart. A new member must first
-// catch up.
+// After startup, ReadAfter waits until this member has replayed its log, even with the zero Token. The replay works
+// even if no majority is reachable, but the state then may lack the last commands from before the restart. A new
+// member must first catch up.
 func (m *Member[M, C, R]) ReadAfter(ctx context.Context, t Token, f func(M)) error {
 	if err := m.member.AwaitReplay(ctx); err != nil {
 		return err

@@ -61,7 +61,8 @@ type FS struct {
 // ErrPower is the error that an FS.Fault hook returns to simulate a power loss.
 var ErrPower = errors.New("memfs: simulated power failure")
 
-// Op is an operation that changes the disk.
+// Op describes an operation that changes the simulated disk, such as a write or a sync. It is passed to
+// the FS.Fault hook, which decides whether the operation fails.
 type Op struct {
 	// Number is 1 for the first operation of an FS, 2 for the next, and so on.
 	Number int

@@ -58,8 +58,9 @@ type Options struct {
 // changes, so wait for it to return before you close the DB. If changes are still missing from the archive, the error
 // says so, and does not match ctx.Err().
 //
-// If the store holds the history of a previous cluster, a new or recovered cluster leaves that history untouched. It
-// starts uploading its own history only once its database has rows other than those that its migrations insert.
+// If the store holds the history of a previous cluster, a new or recovered cluster leaves that history untouched.
+// The new cluster uploads nothing until its database holds application data; rows inserted by migrations do not
+// count.
 func Run(ctx context.Context, db *raftsql.DB, s Store, o Options) error {
 	d, isDir := s.(*dir)
 	noStore := s == nil || isDir && d.root == ""

@@ -10,7 +10,8 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// Step is one input of a recording, and its effect on the member.
+// Step describes one replayed call of a RawNode method: its recorded arguments, its results, and the
+// member's state afterwards.
 type Step struct {
 	// Life counts how often the member has been started so far in the recording, and Number counts the
 	// recorded calls so far. Both include this call.
@@ -44,11 +45,13 @@ type Result struct {
 	// Truncated: the last call or block of the recording is incomplete, for example because the
 	// process was killed. Everything before it was replayed.
 	Truncated bool
-	// Library is the version of the library at the last recorded start, if it is known.
+	// Library is the version of this Raft library that made the recording, if it is known. If the member
+	// was restarted during the recording, it is the version after the last restart.
 	Library string
 }
 
-// DifferenceError says that the member behaves differently from the recording.
+// DifferenceError is returned by [Replay] if a replayed call has a different effect than it had when it
+// was recorded.
 type DifferenceError struct {
 	// Step is the first replayed call whose effect differs from the recording.
 	Step Step

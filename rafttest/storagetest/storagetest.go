@@ -94,7 +94,8 @@ type Reopener interface {
 // member that starts treats everything in its storage as durable, and may promise it to others.
 type PowerLoser interface {
 	Store
-	// SaveUnsynced is like Save, but returns before the sync. The next call is always Restart.
+	// SaveUnsynced is like Save, but returns before the sync. Run always calls Restart next, to simulate a
+	// process that crashes between a write and its sync.
 	SaveUnsynced(snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *raftpb.HardState) error
 	// Restart opens the store again, as after the end of the process. The receiver is not used
 	// afterwards.
@@ -111,11 +112,12 @@ type PowerLoser interface {
 // start, for example by removing a log that a snapshot has replaced, the adapter must do so too.
 type Interrupter interface {
 	Reopener
-	// FailAfter lets n more steps succeed. A step is a change of the disk, such as a write, a sync,
-	// a rename or a transaction. All later steps fail, although a failing write may store a part of
-	// its data. The store may then return an error, or panic.
+	// FailAfter injects a disk failure that begins after n more successful steps. A step is a change of
+	// the disk, such as a write, a sync, a rename or a transaction. All later steps fail, although a
+	// failing write may store a part of its data. The store may then return an error, or panic.
 	//
-	// Run makes one more call, and then calls Reopen or LosePower. Both must end the failures.
+	// After FailAfter, Run makes one call of Save, CreateSnapshot or Compact, and then calls Reopen or
+	// LosePower. Both must turn the injected failure off.
 	//
 	// After a failed sync, reads may return data that never becomes durable. So Run simulates a power
 	// failure after that Reopen only if it knows that the failed step was not a sync: the error must wrap

@@ -77,7 +77,8 @@ type Event struct {
 	Member uint64 `json:"member,omitempty"`
 	// Message is the delivered, lost or copied message: its index in Trace.Messages plus 1, or 0.
 	Message int `json:"msg,omitempty"`
-	// Text describes the event in one line, without the kind, the member and the message.
+	// Text describes the event in one line. It does not repeat what the fields Kind, Member and Message
+	// say.
 	Text string `json:"text,omitempty"`
 	// Sent are the messages that were sent: their indexes in Trace.Messages plus 1.
 	Sent []int `json:"sent,omitempty"`
@@ -104,8 +105,9 @@ type State struct {
 	Durable uint64 `json:"durable"`
 	// Config describes the configuration in force.
 	Config string `json:"config,omitempty"`
-	// Log holds new entries. They replace all former entries from index LogFrom on. If LogFrom is
-	// 0, the log has not changed, except that entries before First are gone.
+	// LogFrom and Log describe how the member's log differs from its previous State: the entries in Log
+	// replace all entries from index LogFrom on. If LogFrom is 0, the log has not changed, except that
+	// entries before First were compacted.
 	LogFrom uint64  `json:"logFrom,omitempty"`
 	Log     []Entry `json:"log,omitempty"`
 }
@@ -143,7 +145,8 @@ type Message struct {
 	SentAt int  `json:"sentAt"`
 	EndAt  int  `json:"endAt"`
 	Fate   Fate `json:"fate"`
-	// CopyOf is the index of the original in Trace.Messages plus 1, or 0 if this is not a copy.
+	// CopyOf is set if the network created this message by duplicating another one: the original is
+	// Trace.Messages[CopyOf-1]. Otherwise it is 0.
 	CopyOf int `json:"copyOf,omitempty"`
 }
 

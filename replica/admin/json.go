@@ -72,8 +72,8 @@ type Status struct {
 	// HasPeers reports that the member that served this request runs with Config.Peers, so new members add
 	// themselves.
 	HasPeers bool `json:"has_peers,omitempty"`
-	// Locked is nil if this request's credentials allow changes to the cluster. Otherwise it is the error that a
-	// change would return.
+	// Locked explains why the client has read-only access: it is the error that a request to change the cluster would
+	// get with the same credentials. It is nil if the client may make changes.
 	Locked *Error `json:"locked,omitempty"`
 }
 
@@ -124,9 +124,10 @@ type Member struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// SilentSeconds is how long the member has been unresponsive, or 0 if that is not known.
 	SilentSeconds float64 `json:"silent_seconds,omitempty"`
-	// Lag is the number of committed entries that the member has not applied, or nil if that is not known. For the
-	// local host, which served the request, it is the sum over all groups. For a remote host, it is the number of
-	// committed entries that the remote host has not stored, in the groups that the local host leads.
+	// Lag is the number of committed entries that the member has not applied, or nil if that is not known. If this
+	// entry describes a multi-group host, Lag is a sum over groups. For the host that served the request, it covers
+	// all groups. For any other host, it covers only the groups that the serving host leads, and counts the committed
+	// entries that are not yet stored, rather than not yet applied.
 	Lag *uint64 `json:"lag,omitempty"`
 	// Usage holds load and disk statistics, or is nil if the member has not reported them. If this entry describes a
 	// multi-group host, Usage is set only in the response to GET groups.
@@ -134,8 +135,9 @@ type Member struct {
 	// Log holds the log indexes and terms that the member reported. It is nil if the member did not respond, or if
 	// this entry describes a whole multi-group host.
 	Log *Log `json:"log,omitempty"`
-	// Groups is the number of groups that this host shares with the host that served the request. Leads is how many
-	// of them this host leads.
+	// Groups and Leads apply if this entry describes a multi-group host. Groups is the number of Raft groups that have
+	// a member both on that host and on the host that served the request. Leads is how many of those groups the
+	// described host leads.
 	Groups int `json:"groups,omitempty"`
 	Leads  int `json:"leads,omitempty"`
 }

@@ -103,9 +103,9 @@ type Source struct {
 	pending *credentials // parsed from changed files, but expired or not valid yet
 }
 
-// Open reads the files, which must include a certificate and a key. Open refuses corrupt files, but accepts a
-// certificate that has expired. The Source never uses a certificate for which check returns an error, even if the
-// files change. check may be nil.
+// Open returns a [Source] that loads TLS certificates from the given files, which must include a certificate and a
+// key. Open refuses corrupt files, but accepts a certificate that has expired. The Source never uses a certificate
+// for which check returns an error, even if the files change. check may be nil.
 func Open(files Files, log *slog.Logger, check func(*x509.Certificate) error) (*Source, error) {
 	return open(files, log, func(p *credentials) error {
 		if check == nil {
@@ -206,7 +206,8 @@ const (
 	noticeOfLife = 3
 )
 
-// WarnOfExpiry reads the files, and logs if the current certificate is not valid or expires soon.
+// WarnOfExpiry reloads the certificate files, and logs a message if the current certificate is not valid or expires
+// soon.
 func (s *Source) WarnOfExpiry() {
 	p, now := s.current(), time.Now()
 	left := p.ends.Sub(now)

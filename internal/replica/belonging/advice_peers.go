@@ -20,8 +20,8 @@ const (
 )
 
 var errPredecessorRuns = errors.New("the replacement has to wait, because the old member is still running and " +
-	"is registered with the same address as another member: if the old member has moved, call Move to update its " +
-	"address")
+	"its address is registered twice in the cluster: if the old member has moved, call Move to update its " +
+	"address; otherwise, remove one of the members with that address")
 
 // strayName describes a name that leads to a host with another address.
 func strayName(address string, there Identity, self uint64) string {

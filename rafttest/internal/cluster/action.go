@@ -31,16 +31,16 @@ const (
 	ActWrite
 	// ActApply applies the N oldest batches of committed entries at Member; 0 means one.
 	ActApply
-	// ActCrash stops Member. Only the first N units of its pending writes reach its disk. A unit is
-	// a snapshot, an entry or a hard state.
+	// ActCrash crashes Member partway through its pending writes. Each snapshot, entry and hard state in
+	// them counts as one unit. The first N units reach the disk, and the rest are lost.
 	ActCrash
 	// ActPause suspends Member until ActResume, ActCrash or ActStop. ActResume ends the pause, and
 	// advances the clock of Member at once by all ticks that it has missed, and N more.
 	ActPause
 	ActResume
-	// ActRestart restarts Member from its disk. N is a sum of options: 1 inverts Setup.DisablePreVote and
-	// turns Setup.FollowerCommit off until the next restart; 2 first erases the disk, which is allowed
-	// only for a removed member.
+	// ActRestart restarts Member from its disk. N is a bit mask of options. With the value 1, the member
+	// runs with the opposite of Setup.DisablePreVote, and without Setup.FollowerCommit, until its next
+	// restart. With the value 2, its disk is erased first, which is allowed only for a removed member.
 	ActRestart
 	// ActStart starts Member for the first time, with an empty disk.
 	ActStart
