@@ -296,7 +296,7 @@ func TestLoneFounderIsRefusedOnlyWhileItMayBeLost(t *testing.T) {
 			h := newHosts(t, 3, log.collects, joined)
 			tt.before(h)
 			startOld()
-			log.await(t, "another directory")
+			require.Eventually(t, func() bool { return log.has("another directory") || log.has("different data directory") }, 20*time.Second, time.Millisecond)
 			if h.members[1][7] == nil {
 				h.start(7, 1)
 			}

@@ -194,7 +194,7 @@ func lastMembership(files *snapshot.Dir, log *raftlog.Group) (_ *belonging.Membe
 	}
 	if errors.Is(err, engine.ErrSnapshotDamaged) {
 		return nil, 0, fmt.Errorf("%w. If the snapshot files were moved, move them back. Otherwise, start this "+
-			"member together with a healthy member, to copy the healthy member's state. With an on-disk state machine, "+
+			"member together with a healthy member, whose state will replace the local one. With an on-disk state machine, "+
 			"such as raftsql, starting this member alone is enough to recreate the files", err)
 	} else if err != nil {
 		return nil, 0, err
