@@ -25,7 +25,7 @@ func TestAdviceDoesNotStartAnOlderCopy(t *testing.T) {
 		"all others are older":  {[]replica.Status{report(1, older, older)}, "caused members b and c to stop.*older copies.*raftctl recover", "Start member|nothing is lost"},
 		"one is only down":      {[]replica.Status{report(1, absent, older)}, "Start member b again.*caused member c to stop", "nothing is lost"},
 		"one was recovered":     {[]replica.Status{report(1, absent, "it "+string(phrase.Recovered)+"; keep it stopped")}, "Start member b again.*Keep member c stopped", "Do not run a recovery"},
-		"the cause is unknown":  {[]replica.Status{report(1, absent, absent)}, "if they keep running.*older copies.*raftctl recover", "caused .* to stop"},
+		"the cause is unknown":  {[]replica.Status{report(1, absent, absent)}, "Unless a restarted member stops.*older copies.*raftctl recover", "caused .* to stop"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			advice := strings.Join(newView(test.reports[0], test.reports).describe().Advice, " ")
