@@ -34,6 +34,7 @@ func TestReplayLogsAnErrorOnlyIfItHangs(t *testing.T) {
 				_, err := c.Member(1).Do(t.Context(), Add{"visits", 1})
 				require.NoError(t, err)
 			}
+			time.Sleep(10 * tick) // all must store the commands: a member that lacks committed entries logs another error
 			for _, id := range servers(3) {
 				require.NoError(t, c.Stop(id))
 			}
