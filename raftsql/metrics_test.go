@@ -76,6 +76,6 @@ func TestPageShowsTransactions(t *testing.T) {
 	server := httptest.NewServer(c.DB(1).Handler(admin.Options{}))
 	defer server.Close()
 	p := browser.Open(t, server.URL, browser.Window{Width: 1280})
-	p.Until(`/Transactions a second[0-4].*Mean latency([3-9]\d\d ms|[\d.]+ s)/.test(document.getElementById('overview').textContent)`)
+	p.Until(`/Transactions per second[0-4].*Mean latency([3-9]\d\d ms|[\d.]+ s)/.test(document.getElementById('overview').textContent)`)
 	p.Screenshot("transactions")
 }
