@@ -188,6 +188,21 @@ func TestArchiveKeepsWhatADamagedBaseWouldReplace(t *testing.T) {
 	})
 }
 
+func TestArchiveExpiresAgainAfterAnUnreadableBase(t *testing.T) {
+	const keep = 20 * time.Second
+	withArchive(t, archive.Options{Keep: keep}, func(t *testing.T, a *archived) {
+		a.writeSlowly(7, 100)
+		base := a.store.names(".base")[1]
+		a.store.unreadable.Store(base, true)
+		isBlocked := func() bool { return strings.Contains(a.notice(1), "cannot delete expired") }
+		require.Eventually(t, isBlocked, 2*keep, 100*time.Millisecond)
+		time.Sleep(keep)
+		require.Equal(t, upToDate, a.notice(1))
+		require.NotContains(t, a.store.names(".base"), base)
+		a.requireBack(a.newest())
+	})
+}
+
 func TestArchiveOutlastsAnEmptyCluster(t *testing.T) {
 	withArchive(t, archive.Options{Keep: 10 * time.Second}, func(t *testing.T, a *archived) {
 		lost := a.writeSlowly(1, 200<<10)

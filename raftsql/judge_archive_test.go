@@ -91,13 +91,32 @@ func (j *archiveJudge) workUntilNoticed(limit time.Duration) {
 // settle waits until all members call the archive up to date. That must be true.
 func (j *archiveJudge) settle() {
 	time.Sleep(time.Second)
-	ctx := within(j.t, 3*time.Minute)
+	began := time.Now()
 	j.onAll(func(id uint64) {
-		for ; j.notice(id) != upToDate; time.Sleep(time.Second) {
-			require.NoError(j.t, ctx.Err(), j.notice(id))
+		for notice := j.notice(id); notice != upToDate; notice = j.notice(id) {
+			limit := 3 * time.Minute
+			if j.blocksExpiry(notice) {
+				limit += j.options.Keep
+			}
+			require.Less(j.t, time.Since(began), limit, notice)
+			time.Sleep(time.Second)
 		}
 	})
 	j.requireBack(j.newest())
+}
+
+// blocksExpiry reports whether a notice says that old objects stay because of a base that the judge has made
+// unreadable. That is true until the next base is older than Options.Keep.
+func (j *archiveJudge) blocksExpiry(notice string) bool {
+	if !strings.HasPrefix(notice, upToDate) || !strings.Contains(notice, "cannot delete expired") {
+		return false
+	}
+	for name := range j.store.unreadable.Range {
+		if strings.Contains(notice, name.(string)) {
+			return true
+		}
+	}
+	return false
 }
 
 func (j *archiveJudge) check(moments []moment) {
