@@ -287,11 +287,6 @@ func (l *logText) has(text string) bool { return strings.Contains(l.String(), te
 
 func (l *logText) count(text string) int { return strings.Count(l.String(), text) }
 
-func (l *logText) await(t *testing.T, text string) {
-	t.Helper()
-	require.Eventually(t, func() bool { return l.has(text) }, 20*time.Second, time.Millisecond, text)
-}
-
 func (l *logText) collects(cfg *replica.Config) { cfg.Logger = slog.New(slog.NewTextHandler(l, nil)) }
 
 func (l *logText) collectsWarnings(cfg *replica.Config) {
