@@ -130,7 +130,10 @@
 //	slow_disk.go              elections and leaders on slow disks
 //	replication.go            the leader: appends, snapshots, heartbeats, acknowledgements, commit
 //	follower.go               the follower's side of the same messages
+//	permits*.go               lets followers commit (Config.FollowerCommit), and keeps reads correct then
 //	membership.go             configuration changes
+//	epoch.go                  tells the new owner of a reused id from its former one
+//	forced.go                 ends the catch-up of a member that was forced to continue alone
 //	readonly.go, transfer.go  linearizable reads and leases; leadership transfer
 //	log*.go                   the log as one view over storage and memory
 //	arena.go                  allocates messages and entries in slabs, which are never reused
