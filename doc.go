@@ -102,7 +102,8 @@
 //
 // A panic means a bug in this package. It prints the state. Messages from a peer cannot cause a
 // panic. They can stop this member only with ErrDataLoss: if a leader relies on entries that this
-// member has lost, or if the leader's log contradicts entries that are committed here.
+// member has lost, or if the leader's log contradicts entries that are committed here. The second
+// error also matches [ErrTwoHistories]: this member may be the intact one, so do not replace it.
 //
 // # Defaults
 //

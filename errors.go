@@ -3,6 +3,7 @@ package raft
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/raft/raft/raftpb"
 )
@@ -57,9 +58,15 @@ var (
 	// ErrAck: the caller acknowledged work that no Ready has delivered yet. It passed too high a
 	// Ready.Mark to AckAppend, or too high an index to AckApply. The call was ignored.
 	ErrAck = errors.New("raft: acknowledgement of what was not handed out")
-	// ErrDataLoss: this member lost durable data, or its log contradicts committed entries. It has stopped
-	// permanently. Replace it with an empty member with a new id. See DataLossError.
+	// ErrDataLoss: durable data was lost, and this member has stopped. Keep its data, and check for
+	// ErrTwoHistories first. Without that error, the loss is this member's own: replace it with an
+	// empty member with a new id. A *DataLossError holds the reason.
 	ErrDataLoss = errors.New("raft: data loss")
+	// ErrTwoHistories: the leader's log contradicts an entry that this member has committed. Other
+	// members may have lost their data, and this one may hold the only copy of acknowledged writes.
+	// Do not replace or wipe it. Keep the data of all members until you have chosen one history. An
+	// error that matches ErrTwoHistories also matches ErrDataLoss.
+	ErrTwoHistories = fmt.Errorf("%w: two histories exist", ErrDataLoss)
 )
 
 // ProposalDroppedError says why a proposal was dropped.
@@ -190,25 +197,26 @@ func (e *MalformedError) Error() string {
 // Is matches ErrMalformed.
 func (e *MalformedError) Is(target error) bool { return target == ErrMalformed }
 
-// DataLossError is the fatal error of a member that has lost durable data. See ErrDataLoss.
+// DataLossError is the fatal error for ErrDataLoss and ErrTwoHistories.
 type DataLossError struct {
 	// Reason is a human-readable description of the data loss.
 	Reason string
 }
 
+// contradicted ends the Reason of ErrTwoHistories. DataLossError has no field for that, because a
+// second field would break programs that write its literal without keys.
+const contradicted = "where another one is committed here"
+
 func (e *DataLossError) Error() string {
-	return fmt.Sprintf("%v: %s; move its data aside, and replace this member by one with a new id", ErrDataLoss, e.Reason)
+	advice := "move its data aside, and replace this member by one with a new id"
+	if e.Is(ErrTwoHistories) {
+		advice = "two histories exist, and either may hold answered commands: " +
+			"keep the data of all members until you have chosen one"
+	}
+	return fmt.Sprintf("%v: %s; %s", ErrDataLoss, e.Reason, advice)
 }
 
-// Is matches ErrDataLoss.
-func (e *DataLossError) Is(target error) bool { return target == ErrDataLoss }
-
-// contradiction is a DataLossError with other advice, because this member may be the one that is intact.
-type contradiction struct{ loss *DataLossError }
-
-func (c contradiction) Error() string {
-	return fmt.Sprintf("%v: %s; two histories exist, and either may hold answered commands: keep the data of all members until you have chosen one",
-		ErrDataLoss, c.loss.Reason)
+// Is matches ErrDataLoss. It also matches ErrTwoHistories if the leader's log contradicts this one.
+func (e *DataLossError) Is(target error) bool {
+	return target == ErrDataLoss || target == ErrTwoHistories && strings.HasSuffix(e.Reason, contradicted)
 }
-
-func (c contradiction) Unwrap() error { return c.loss }

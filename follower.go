@@ -73,9 +73,9 @@ func (r *raft) takeEntries(m *raftpb.Message) error {
 	case err != nil:
 		return r.fail(err)
 	case !matched && s.prev.index <= r.log.committed:
-		return r.fail(contradiction{&DataLossError{Reason: fmt.Sprintf(
-			"%d leads term %d with an entry of term %d at %d, where another one is committed here",
-			m.From, m.Term, s.prev.term, s.prev.index)}})
+		return r.fail(&DataLossError{Reason: fmt.Sprintf(
+			"%d leads term %d with an entry of term %d at %d, %s",
+			m.From, m.Term, s.prev.term, s.prev.index, contradicted)})
 	case !matched:
 		return r.rejectAppend(m)
 	}
