@@ -40,5 +40,6 @@
 // the last calls. Call the methods of a record.Node in your own loop instead.
 //
 // In the source, node.go records the calls, tap.go records what the core reads, and format.go defines
-// the format. reader.go, replay.go and recorded.go read recordings.
+// the format. reader.go, replay.go and recorded.go read recordings. rewordings.go lists the errors
+// that earlier releases worded differently.
 package record
