@@ -367,6 +367,9 @@ func TestDocsShowTestedPrograms(t *testing.T) {
 			function(t, filepath.Join("examples", "kv", "program_test.go"), "startOn"),
 			function(t, filepath.Join("examples", "kv", "program_test.go"), "processOf"),
 		},
+		filepath.Join("docs", "core", "configuration-changes.md"): {
+			function(t, "example_force_test.go", "forceAlone"),
+		},
 		filepath.Join("docs", "core", "simulation.md"): {
 			function(t, filepath.Join("rafttest", "example_test.go"), "TestAuction"),
 		},
