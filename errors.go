@@ -36,7 +36,8 @@ var (
 	// holds the reason.
 	ErrConfChangeRefused = errors.New("raft: configuration change refused")
 	// ErrReadDropped: a ReadIndex request failed, for example because the leader changed. Try again. A
-	// *ReadDroppedError holds the reason.
+	// *ReadDroppedError holds the reason. Node.ReadIndex tries again by itself, and returns this error
+	// only at Config.MaxPendingReads.
 	ErrReadDropped = errors.New("raft: read dropped")
 	// ErrTransferFailed: the target did not become the leader. A *TransferError holds the reason.
 	ErrTransferFailed = errors.New("raft: leadership transfer failed")

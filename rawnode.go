@@ -130,8 +130,8 @@ func (rn *RawNode) ProposeIn(term uint64, data []byte) error {
 	return rn.propose(term, data)
 }
 
-// ProposeConfChange proposes a configuration change. The leader refuses it if an earlier change is
-// not applied yet, or if the current configuration does not allow it. The error then matches
+// ProposeConfChange proposes a configuration change. The leader refuses it until Advance or AckApply
+// has covered all earlier changes, or if the current configuration does not allow it. The error then matches
 // ErrConfChangeRefused. A follower sends the change to the leader, and does not learn of a refusal.
 func (rn *RawNode) ProposeConfChange(cc raftpb.ConfChangeI) error {
 	return rn.raft.proposeConfChange(0, cc)

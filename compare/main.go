@@ -219,9 +219,12 @@ func (o options) choose(cases []measure.Case) (chosen []measure.Case, err error)
 
 // extent describes the amount of work that was measured.
 func (o options) extent(rounds int) string {
-	text := "One round."
+	text, exception := "One round.", ""
+	if o.manual != "" {
+		exception = " unless noted" // the manual names the cases that have ManualRounds
+	}
 	if rounds > 1 {
-		text = fmt.Sprintf("Medians of %d rounds (least–greatest).", rounds)
+		text = fmt.Sprintf("Medians of %d rounds%s (least–greatest).", rounds, exception)
 	}
 	if o.scale != 1 {
 		text += fmt.Sprintf(" The work was %v of the full one.", o.scale)
