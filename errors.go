@@ -86,8 +86,8 @@ const (
 	DropNoLeader DropReason = iota + 1
 	// DropTransferring: a leadership transfer has begun. Try again when it has ended.
 	DropTransferring
-	// DropTooMuchUncommitted: the uncommitted proposals have reached Config.MaxUncommittedSize. Try again
-	// after more commits.
+	// DropTooMuchUncommitted: a leader's uncommitted proposals, or a follower's unsent ones, have reached
+	// Config.MaxUncommittedSize. Try again later.
 	DropTooMuchUncommitted
 	// DropNotMember: this leader was removed or made a learner, and will soon step down. Try again
 	// after an election. With Config.DisableStepDownOnRemoval, this reason does not occur.
