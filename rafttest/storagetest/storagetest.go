@@ -92,6 +92,9 @@ type Reopener interface {
 // A store must sync its files when it is opened, before it returns any data. The previous process
 // may have ended between a write and its sync, so a power failure could still lose that write. But a
 // member that starts treats everything in its storage as durable, and may promise it to others.
+//
+// Before that sync, the store must also write again all data whose sync may have failed, because a
+// second sync may skip it. Run does not check this.
 type PowerLoser interface {
 	Store
 	// SaveUnsynced is like Save, but returns before the sync. Run always calls Restart next, to simulate a

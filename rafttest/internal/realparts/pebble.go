@@ -9,7 +9,12 @@ import (
 
 type pebbleDatabase struct{ *pebble.DB }
 
-// OpenPebble opens a Database in dir. It needs no sync at start, because Pebble flushes the writes that it recovers.
+// OpenPebble opens a Database in dir. Pebble follows the rule SyncAtStart by itself: it writes all that it recovers to
+// new files, and syncs them.
+//
+// But Pebble may take a corrupt record in its newest write-ahead log, or in its MANIFEST, for a torn last write. It
+// then opens without an error, and without the later writes, although the member has acknowledged them. This example
+// does not detect that. Read "Pebble and bbolt" in docs/core/storage.md before you copy it.
 func OpenPebble(dir string, options *pebble.Options) (Database, error) {
 	db, err := pebble.Open(dir, options)
 	if err != nil {

@@ -62,7 +62,7 @@ var Fixes = map[Rule]string{
 	ReadBack:              "Return exactly what was saved. Entries replace the log from their first index on, and a Ready's snapshot replaces all of it.",
 	WriteOrder:            "Write atomically, or in this order: snapshot, entries, HardState, and last the state machine's own data.",
 	KeepAcknowledged:      "Store all fields, and sync each file and its directory before you rely on it, also when you compact.",
-	SyncAtStart:           "When you open the storage, cut off a torn last write, and sync the files and their directory.",
+	SyncAtStart:           "When you open the storage, cut off a torn last write. Write again all data whose sync may have failed, because a second sync may skip it. Then sync the files and their directory.",
 	SnapshotMatchesIndex:  "Take a snapshot's data, index, term and ConfState from the same applied entry. A restored snapshot also replaces your ConfState.",
 	CompactBehindSnapshot: "Store the snapshot first, and compact at most up to its index.",
 
