@@ -207,6 +207,8 @@ func (s *MemoryStorage) applySnapshot(snap *raftpb.Snapshot) {
 // cs is the configuration after entry i, as returned by ApplyConfChange. If cs is nil, the
 // configuration of the last snapshot is used. If that is missing too, CreateSnapshot returns an
 // error: a member that starts from a snapshot without a configuration would never campaign.
+// Pass nil only if the configuration has not changed since the last snapshot. CreateSnapshot does
+// not check that, and a member that starts from the snapshot would have outdated voters.
 //
 // The error is ErrSnapOutOfDate if there is a snapshot at i or later, ErrCompacted if i lies before
 // FirstIndex()-1, and ErrUnavailable if i lies after LastIndex.
