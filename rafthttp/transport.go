@@ -136,7 +136,8 @@ func (t *Transport) RemovePeer(id uint64) {
 // Send queues messages for the members named in To, in order, and returns at once. Do not change
 // the messages afterwards, because the Transport reads them until they are written. If Send cannot
 // queue a message, it drops and counts it, and Raft.ReportUnreachable reports the loss.
-// Appends may overtake a backlog of proposals. Dropped proposals are also logged as a warning.
+// Appends may overtake a backlog of proposals. Dropped proposals are also logged as a warning, but Send
+// does not wait for the logger.
 //
 // For a MsgSnap, Send acts like SendSnapshot without a body. Snapshot.Data may exceed
 // Config.MaxFrameSize, but not Config.MaxSnapshotData.
