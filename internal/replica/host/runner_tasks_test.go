@@ -87,6 +87,48 @@ func TestCallsOfInterruptedTask(t *testing.T) {
 	}
 }
 
+// hookedDiskSum is like hookedSum, but has its state on disk.
+type hookedDiskSum struct {
+	diskSum
+	apply func()
+}
+
+func (s *hookedDiskSum) Apply(c []byte) uint64 { s.apply(); return s.sum.Apply(c) }
+
+// The calls of one task are answered together. Merged tasks share their answers only if they share a Commit.
+func TestAnswersOfMergedTasks(t *testing.T) {
+	for name, tt := range map[string]struct {
+		machine func(apply func()) AnyMachine
+		want    []int // the answered calls before each Apply
+	}{
+		"in memory": {func(apply func()) AnyMachine { return typed(&hookedSum{apply: apply}) }, []int{0, 0, 2, 3, 3}},
+		"on disk":   {func(apply func()) AnyMachine { return typed(&hookedDiskSum{apply: apply}) }, []int{0, 0, 0, 0, 0}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var r *watchedRunner
+			var calls []*engine.Call
+			var got []int
+			answered := func() (n int) {
+				for _, c := range calls {
+					n += len(c.Done)
+				}
+				assert.GreaterOrEqual(t, r.index.Load(), uint64(n), "the index covers each answered call")
+				return n
+			}
+			r = connected(tt.machine(func() { got = append(got, answered()) }), nil)
+			r.delayedByReads = true
+			for _, task := range []engine.Task{commands(1, 2), commands(3, 3), {}, commands(4, 5)} {
+				calls = append(calls, task.Calls...)
+				r.Submit(task)
+			}
+			r.Run()
+			assert.Equal(t, tt.want, got)
+			assert.Equal(t, len(calls), answered())
+			assert.Len(t, r.reports, 1, "the tasks were merged")
+		})
+	}
+}
+
 func TestCommandFailsIfCommitFails(t *testing.T) {
 	broken := errors.New("the database is broken")
 	task := commands(1, 1)
