@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sync"
@@ -48,11 +49,17 @@ func (s *MemoryStorage) Clone() *MemoryStorage {
 	return &MemoryStorage{hard: s.hard, snapshot: s.snapshot, start: s.start, entries: slices.Clip(s.entries)}
 }
 
-// InitialState implements Storage. It returns the configuration of the last snapshot.
+// InitialState implements Storage. It returns the configuration of the last snapshot. If that
+// snapshot covers entries that are still in the log, the commit index is at least the snapshot's.
 func (s *MemoryStorage) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.hardState(), s.snapshot.GetMetadata().GetConfState(), nil
+	hs, snap := s.hardState(), s.snapshot.GetMetadata()
+	if snap.GetIndex() > max(hs.GetCommit(), s.start.index) {
+		hs = cmp.Or(hs, &raftpb.HardState{})
+		hs.Commit = snap.GetIndex()
+	}
+	return hs, snap.GetConfState(), nil
 }
 
 // Save stores a Ready in one step: it applies snap, appends entries and sets hs. Both snap and hs

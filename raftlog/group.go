@@ -68,7 +68,8 @@ func (g *Group) SetApplied(i uint64) error {
 }
 
 // InitialState implements raft.Storage. Unless SetApplied was called, it returns the configuration
-// of the last snapshot.
+// of the last snapshot. If that snapshot covers entries that are still in the log, the commit index is
+// at least the snapshot's, so a member can start although its last HardState was never written.
 func (g *Group) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -79,11 +80,15 @@ func (g *Group) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	if g.applied > 0 {
 		conf = g.confs.at(g.applied, confOf(g.snapshot)).conf
 	}
-	if !g.hasHard && g.applied == 0 {
+	applied := g.applied
+	if snapshot := g.snapshot.GetMetadata().GetIndex(); snapshot > g.start.index {
+		applied = max(applied, snapshot)
+	}
+	if !g.hasHard && applied == 0 {
 		return nil, conf, nil
 	}
 	hs := g.hard.message()
-	hs.Commit = max(hs.Commit, g.applied)
+	hs.Commit = max(hs.Commit, applied)
 	return hs, conf, nil
 }
 
