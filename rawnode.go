@@ -161,7 +161,8 @@ func (rn *RawNode) ApplyConfChange(cc raftpb.ConfChangeI) (*raftpb.ConfState, er
 // Step gives this member a message from another one. If it returns an error, the message had no
 // effect. The error is ErrStepLocalMsg, ErrStepPeerNotFound or ErrMalformed. For a request that
 // another member forwarded, it may also be an error of Propose, ProposeConfChange or
-// TransferLeader. A fatal error matches ErrDataLoss or comes from the Storage.
+// TransferLeader. A fatal error comes from the Storage, or matches ErrDataLoss and perhaps
+// ErrTwoHistories.
 func (rn *RawNode) Step(m *raftpb.Message) error {
 	switch {
 	case raftpb.IsLocalMsg(m.GetType()):

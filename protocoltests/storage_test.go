@@ -6,6 +6,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 	"unsafe"
@@ -134,12 +135,14 @@ func TestStorageDataLossStopsMember(t *testing.T) {
 		name string
 		msg  *raftpb.Message
 		want string
+		// twoHistories is set if this member may be the intact one.
+		twoHistories bool
 	}{
 		{"the member has acknowledged more entries", &raftpb.Message{Type: raftpb.MsgHeartbeat, Commit: 5},
-			"knows that this member held entry 5; the log ends at 3"},
-		{"a committed entry has another term on the leader", &raftpb.Message{Type: raftpb.MsgApp, Index: 2, LogTerm: 3}, ""},
+			"knows that this member held entry 5; the log ends at 3", false},
+		{"a committed entry has another term on the leader", &raftpb.Message{Type: raftpb.MsgApp, Index: 2, LogTerm: 3}, "", true},
 		{"the leader sends another entry in place of a committed one",
-			&raftpb.Message{Type: raftpb.MsgApp, Index: 1, LogTerm: 1, Entries: entries(2, 3, 3)}, ""},
+			&raftpb.Message{Type: raftpb.MsgApp, Index: 1, LogTerm: 1, Entries: entries(2, 3, 3)}, "", true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			l := startMember(t, stored{log: []uint64{1, 1, 1}, commit: 2})
@@ -147,6 +150,9 @@ func TestStorageDataLossStopsMember(t *testing.T) {
 			tt.msg.From, tt.msg.To, tt.msg.Term = 2, 1, 3
 			var loss *raft.DataLossError
 			require.ErrorAs(t, l.Step(tt.msg), &loss)
+			assert.ErrorIs(t, loss, raft.ErrDataLoss)
+			assert.Equal(t, tt.twoHistories, errors.Is(loss, raft.ErrTwoHistories))
+			assert.Equal(t, !tt.twoHistories, strings.Contains(loss.Error(), "replace this member"), "%v", loss)
 			assert.NotEmpty(t, loss.Reason)
 			assert.Contains(t, loss.Reason, tt.want)
 			assert.NotContains(t, loss.Reason, "=", "the reason is a sentence, without key=value pairs")

@@ -78,7 +78,8 @@ func newHost(cfg Config, many bool) (*Host, error) {
 //   - [ErrConfig] if the group is running already;
 //   - [ErrRemoved] if the group's data was removed from this host, and Join is not set;
 //   - [ErrFull] if writes from the group's previous run are still waiting for disk space;
-//   - raft.ErrDataLoss if the group's data on disk is corrupt.
+//   - raft.ErrDataLoss if the group's data on disk is corrupt, or an earlier run has stopped with that error. If it
+//     also matches raft.ErrTwoHistories, this host may hold the only good copy: do not remove the group.
 func Start[M Machine[C, R], C, R any](ctx context.Context, h *Host, group Group, machine M) (*Member[M, C, R], error) {
 	m := &Member[M, C, R]{host: h.host, opened: time.Now(), pending: pendingOf[R](h.host)}
 	var err error

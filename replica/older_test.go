@@ -77,6 +77,7 @@ func (c *cluster) requireRefused(id uint64, reason string) {
 	delete(c.running, id)
 	require.ErrorIs(c.t, err, raft.ErrDataLoss)
 	require.ErrorContains(c.t, err, reason)
+	require.Equal(c.t, reason == "two histories exist", errors.Is(err, raft.ErrTwoHistories), "%v", err)
 }
 
 func TestOlderCopyOfADirectoryEnds(t *testing.T) {
@@ -293,9 +294,14 @@ func TestMemberThatTheLeaderContradictsIsNotToldToGiveWay(t *testing.T) {
 		c.Start(3)
 		err := c.ended(3)
 		require.ErrorIs(t, err, raft.ErrDataLoss)
-		require.ErrorContains(t, err, "two histories exist")
+		require.ErrorIs(t, err, raft.ErrTwoHistories)
 		require.NotContains(t, err.Error(), "replace")
 		c.requireRefused(3, "two histories exist")
+
+		c.stop(1)
+		c.stop(2)
+		_, err = replica.Recover(c.Dir(3))
+		require.NoError(t, err, "the manual advises this, to keep the member's history")
 	})
 }
 

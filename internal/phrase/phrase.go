@@ -43,6 +43,9 @@ const (
 	Removed    part = "replica: this member was removed from the cluster"
 )
 
+// TwoHistories is in the text of raft.ErrTwoHistories, which a stopped member stores in its identity file.
+const TwoHistories part = "two histories exist"
+
 // LongWithoutLeader is the Status.Unready of a group that waiting does not help. The other hosts may have removed it.
 const LongWithoutLeader = "this member knows no leader, and has not for a long time"
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/phrase"
 )
 
 // A member that finds its data wrong halts at once: it takes no frames and no ticks, and its calls wait. It ends
@@ -80,5 +81,7 @@ func (l StoredLoss) Error() string {
 	return "replica: this data directory cannot be used, because an earlier run stopped with data loss: " + string(l)
 }
 
-// Is matches raft.ErrDataLoss.
-func (StoredLoss) Is(target error) bool { return target == raft.ErrDataLoss }
+// Is matches raft.ErrDataLoss, and raft.ErrTwoHistories if the error of the earlier run did.
+func (l StoredLoss) Is(target error) bool {
+	return target == raft.ErrDataLoss || target == raft.ErrTwoHistories && phrase.TwoHistories.In(string(l))
+}
