@@ -52,8 +52,9 @@ type sinkIDs struct {
 
 // acquire returns an id in the format of hashicorp's stores: term-index-milliseconds.
 //
-// The id comes from the replicated state, so members write equal snapshots even if Persist stores it.
+// The id comes from the replicated state, so members usually write equal snapshots even if Persist stores it.
 // But Persist may also name a file after it, so concurrent snapshots of one state get different milliseconds.
+// If Persist stores the id, these snapshots differ, and only a replica.Digester makes Verify reliable.
 func (s *sinkIDs) acquire(p Progress) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
