@@ -200,6 +200,78 @@ func TestTwinsWithAClosedConn(t *testing.T) {
 	}
 }
 
+func TestTwinsWithATemporaryTable(t *testing.T) {
+	t.Parallel()
+	// stage fills a temporary table for 30 s. Another caller of the pool wants to write from the start.
+	stage := func(p twin, begin string) (conn *sql.Conn, staging, visiting error) {
+		conn = connOf(p.T, p.pool)
+		run(p.T, conn, begin+"CREATE TEMP TABLE staged (kind)")
+		var visitor sync.WaitGroup
+		visitor.Go(func() { visiting = p.try(p.pool, visit) })
+		for i := 0; i < 10 && staging == nil; i++ {
+			time.Sleep(3 * time.Second)
+			staging = p.try(conn, "INSERT INTO staged VALUES ('import')")
+		}
+		visitor.Wait()
+		return conn, staging, visiting
+	}
+	const copyStaged = "INSERT INTO lines SELECT * FROM staged; COMMIT"
+
+	runTwin(t, "a slow report makes no other writer fail", func(p twin) {
+		_, _, visiting := stage(p, "BEGIN;")
+		require.NoError(p, visiting)
+	})
+	runTwin(t, "a slow import is aborted", func(p twin) {
+		conn, staging, _ := stage(p, "BEGIN;")
+		require.ErrorIs(p, staging, replica.ErrNoEffect)
+		require.Error(p, p.try(conn, copyStaged))
+		p.requireImported(0)
+	})
+	runTwin(t, "it completes with BEGIN IMMEDIATE", func(p twin) {
+		conn, staging, visiting := stage(p, "BEGIN IMMEDIATE;")
+		require.NoError(p, staging)
+		require.ErrorIs(p, visiting, sqlite3.BUSY)
+		run(p.T, conn, copyStaged)
+		p.requireImported(10)
+	})
+	runTwin(t, "both complete if it fills the table before BEGIN", func(p twin) {
+		conn, staging, visiting := stage(p, "")
+		require.NoError(p, staging)
+		require.NoError(p, visiting)
+		run(p.T, conn, "BEGIN;"+copyStaged)
+		p.requireImported(10)
+	})
+}
+
+// Without a connection, a pool behind a wrapper makes no call when it is closed.
+func TestTwinsWithAHiddenClose(t *testing.T) {
+	t.Parallel()
+	runTwin(t, "a closed pool behind a connector leaves no warning", func(p twin) {
+		p = p.on(sql.OpenDB(tracer{p.c.DB(1).Connector()}))
+		p.orphanImport()
+		require.NoError(p, p.pool.Close())
+		require.Equal(p, "[]", p.warnings())
+	})
+	runTwin(t, "an open one has it again with its next connection", func(p twin) {
+		p = p.on(sql.OpenDB(tracer{p.c.DB(1).Connector()}))
+		p.orphanImport()
+		require.Equal(p, "[]", p.warnings())
+		require.Error(p, p.try(p.pool, imported))
+		require.Contains(p, p.warnings(), "refuses")
+		p.requireRollbackRecovers()
+	})
+	runTwin(t, "a closed pool behind a driver leaves its transaction, and the warning", func(p twin) {
+		open := register(p, tracingDriver{p.c.DB(1).Connector().Driver()})
+		job := p.on(open())
+		job.orphanImport()
+		require.NoError(p, job.pool.Close())
+		require.Contains(p, p.warnings(), "refuses")
+		next := p.on(open())
+		require.ErrorContains(p, p.try(next.pool, visit), "ROLLBACK")
+		next.requireRollbackRecovers()
+	})
+}
+
 func TestTwinsWithAnOpenConn(t *testing.T) {
 	t.Parallel()
 	writers := map[string]func(twin) error{

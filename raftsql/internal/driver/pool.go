@@ -100,14 +100,14 @@ type Pool struct {
 	idle    idleConns
 	// callsProgram is set once that is true of a conn.
 	callsProgram atomic.Bool
-	// guarded has as keys the *guards of each sql.DB that has a session.
+	// guarded has as keys the *guards that the status shows: see updateUsers.
 	guarded sync.Map
 }
 
 // NewPool opens no connection yet.
 func NewPool(source Source, cfg Config) *Pool {
 	p := &Pool{source: source, cfg: cfg}
-	p.DB, p.managed = sql.OpenDB(p.Connector()), sql.OpenDB(connector{pool: p, guards: &guards{pool: p}, managed: true})
+	p.DB, p.managed = sql.OpenDB(p.Connector()), sql.OpenDB(p.newConnector(true))
 	p.DB.SetMaxIdleConns(mostIdleSessions)
 	p.managed.SetMaxIdleConns(mostIdleSessions)
 	return p
