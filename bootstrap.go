@@ -43,7 +43,7 @@ func (rn *RawNode) Bootstrap(peers []Peer) error {
 	r.becomeFollower(1, None)
 	r.log.append(ents[r.log.last():]...)
 	r.log.commitTo(r.log.last())
-	if o := r.cfg.observer; o != nil {
+	if o := r.observer; o != nil {
 		o.Bootstrapped(ents)
 	}
 	return nil

@@ -47,7 +47,7 @@ func (r *raft) endCatchUpIfForced() error {
 		r.logger().Error("forced to continue as a single-member cluster: committed entries are lost", "term", r.term,
 			"last", r.log.last(), "committed_up_to", r.catchUp)
 		r.forced, r.catchUp = false, 0
-		r.out.handedCommit = NoLimit
+		r.out.catchUpChanged = true
 	}
 	return nil
 }

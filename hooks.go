@@ -23,13 +23,8 @@ func (c *Config) startObserver(hs *raftpb.HardState, cs *raftpb.ConfState) coreh
 	})
 }
 
-func (r *raft) setObserver(o corehooks.Observer) {
-	r.cfg = copyOf(r.cfg)
-	r.cfg.observer = o
-}
-
 func (r *raft) observeOffer(rd *Ready) {
-	r.cfg.observer.Offered(corehooks.Ready{
+	r.observer.Offered(corehooks.Ready{
 		HardState: rd.HardState, Entries: rd.Entries, Snapshot: rd.Snapshot, CommittedEntries: rd.CommittedEntries,
 		Messages: rd.Messages, MustSync: rd.MustSync, Mark: rd.Mark, Leads: r.state == StateLeader,
 	})
@@ -37,13 +32,7 @@ func (r *raft) observeOffer(rd *Ready) {
 
 func (r hooks) leads() bool { return r.state == StateLeader && r.failed == nil }
 
-func (r hooks) SetApplyLimit(bytes uint64) {
-	r.cfg = copyOf(r.cfg)
-	r.cfg.MaxCommittedSizePerReady = bytes
-	if last := lastOptions.Load(); *last == *r.cfg {
-		r.cfg = last
-	}
-}
+func (r hooks) SetApplyLimit(bytes uint64) { r.cfg.MaxCommittedSizePerReady = bytes }
 
 func (r hooks) StepDown() {
 	if r.leads() {
@@ -111,17 +100,3 @@ func (r hooks) PermitAll(id uint64) {
 	}
 }
 
-// formerRules lists how earlier versions behaved differently. They apply only to the replay of an old recording.
-type formerRules struct {
-	// ignoreSlowDisks turns the rules of slow_disk.go off. A leader's disk counts as stalled after one quorum check.
-	ignoreSlowDisks bool
-	// resendProbes repeats even a large probe with its entries. A follower's answer to an empty one omits pending writes.
-	resendProbes bool
-	// awaitIncarnation makes answers to heartbeats wait for the write of a new incarnation.
-	awaitIncarnation bool
-}
-
-func (r hooks) UseFormerRules() {
-	r.cfg = copyOf(r.cfg)
-	r.cfg.former = formerRules{ignoreSlowDisks: true, resendProbes: true, awaitIncarnation: true}
-}

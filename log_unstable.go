@@ -17,7 +17,7 @@ type unstable struct {
 	// bytes is the encoded size of u.entries.
 	bytes uint64
 	// released counts entries that were removed from the slice, but may still be in its array.
-	released uint32
+	released int
 	// snapshotHanded is set if the snapshot was handed out in a Ready.
 	snapshotHanded bool
 	// writingIndex is the index of the last entry that was handed out to be written.
@@ -116,8 +116,8 @@ func (u *unstable) release(index uint64) {
 	}
 	u.entries = u.entries[n:]
 	u.offset = index + 1
-	u.released += uint32(n)
-	if int(u.released) > max(smallTail, len(u.entries)) || before-u.bytes >= uint64(n)*hugeEntry {
+	u.released += n
+	if u.released > max(smallTail, len(u.entries)) || before-u.bytes >= uint64(n)*hugeEntry {
 		// Released entries fill most of the array, or hold much data. Copy the others, so that the array can be freed.
 		u.entries = append([]*raftpb.Entry(nil), u.entries...)
 		u.released = 0

@@ -92,7 +92,6 @@ func (r *raft) confChangedAsLeader() {
 	former := l.table
 	l.table = former.Configure(r.conf, r.log.last()+1, l.lastEpoch)
 	r.noteRemovals(former)
-	clear(former) // the old table may be part of l's allocation, and would keep old messages alive
 	l.replicate = true
 	r.countSelf()
 	l.settleIndex = r.log.last() + 1

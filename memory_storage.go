@@ -22,19 +22,15 @@ import (
 // may change them. The storage never overwrites an element of a slice that it has returned.
 type MemoryStorage struct {
 	mu sync.Mutex
-	// hard is a copy of the last saved HardState, so that the caller's value can be freed. It is
-	// zero until a HardState is saved.
+	// hard is a copy of the last saved HardState, so that the caller's value can be freed.
 	hard     hardState
+	hasHard  bool
 	snapshot *raftpb.Snapshot // nil before the first snapshot
 	// start is the entry before entries[0]: the last entry that was compacted, or replaced by a
 	// snapshot.
 	start   entryID
 	entries []*raftpb.Entry
 }
-
-// savedZero stands for a saved HardState whose fields are all zero. It is needed because
-// hardState{} means that no HardState was saved.
-var savedZero = hardState{commit: NoLimit}
 
 // NewMemoryStorage returns an empty storage.
 func NewMemoryStorage() *MemoryStorage { return &MemoryStorage{} }
@@ -46,7 +42,7 @@ func (s *MemoryStorage) Clone() *MemoryStorage {
 	defer s.mu.Unlock()
 	// Stored entries never change, so both storages can share the array. The new storage has no
 	// spare capacity, so it copies the array before it appends.
-	return &MemoryStorage{hard: s.hard, snapshot: s.snapshot, start: s.start, entries: slices.Clip(s.entries)}
+	return &MemoryStorage{hard: s.hard, hasHard: s.hasHard, snapshot: s.snapshot, start: s.start, entries: slices.Clip(s.entries)}
 }
 
 // InitialState implements Storage. It returns the configuration of the last snapshot. If that
@@ -95,22 +91,16 @@ func (s *MemoryStorage) SetHardState(hs *raftpb.HardState) {
 }
 
 func (s *MemoryStorage) setHardState(hs *raftpb.HardState) {
-	s.hard = hardStateOf(hs)
-	if hs != nil && s.hard == (hardState{}) {
-		s.hard = savedZero
-	}
+	s.hard, s.hasHard = hardStateOf(hs), hs != nil
 }
 
 // hardState returns the hard state, or nil if none was saved.
 func (s *MemoryStorage) hardState() *raftpb.HardState {
-	hs := &raftpb.HardState{}
-	switch s.hard {
-	case hardState{}:
+	if !s.hasHard {
 		return nil
-	case savedZero:
-	default:
-		s.hard.fill(hs)
 	}
+	hs := &raftpb.HardState{}
+	s.hard.fill(hs)
 	return hs
 }
 

@@ -9,7 +9,6 @@ import (
 )
 
 // misuse lets a member notice mistakes of its caller, and log each kind once. It never affects the protocol.
-// It is a part of stalls, so its slice is replaced instead of changed.
 type misuse struct {
 	// owed are the configuration changes that were handed out, and wait for ApplyConfChange.
 	owed []*raftpb.Entry
@@ -38,54 +37,51 @@ func (m *misuse) isNeeded(now, applied uint64) bool {
 	return len(m.owed) > 0 || m.logged != 0 || applied < m.replayedTo || now < m.firstWrite.endsAt
 }
 
-func (r *raft) setMisuse(m misuse) {
-	if r.own.logger == silent {
-		return
-	}
-	s := r.stalls()
-	s.misuse = m
-	r.setStalls(&s)
-	r.freeStalls()
-}
+// checksMisuse reports whether a mistake could be logged.
+func (r *raft) checksMisuse() bool { return r.cfg.Logger != silent }
+
+func (r *raft) ensureMisuse() *misuse { return &r.ensureStalls().misuse }
 
 func (r *raft) logOnce(mistake mistakes, text string, attrs ...any) {
-	if m := r.stalls().misuse; m.logged&mistake == 0 {
+	if m := r.ensureMisuse(); m.logged&mistake == 0 {
 		m.logged |= mistake
-		r.setMisuse(m)
 		r.logger().Error(text, attrs...)
 	}
 }
 
 // noteReplay is called at start.
 func (r *raft) noteReplay(cfg *Config) {
-	if cfg.Applied == 0 && len(r.conf.Voters) > 0 && r.log.applied < r.log.committed {
-		r.setMisuse(misuse{replayedTo: r.log.committed})
+	if r.checksMisuse() && cfg.Applied == 0 && len(r.conf.Voters) > 0 && r.log.applied < r.log.committed {
+		r.ensureMisuse().replayedTo = r.log.committed
 	}
 }
 
 // noteOwedChanges is called when committed entries with a configuration change are handed out.
 func (r *raft) noteOwedChanges(committed []*raftpb.Entry) {
-	m := r.stalls().misuse
-	m.owed = slices.Clip(m.owed)
+	if !r.checksMisuse() {
+		return
+	}
+	m := r.ensureMisuse()
 	for _, e := range committed {
 		if e.GetType() != raftpb.EntryNormal {
 			m.owed = append(m.owed, e)
 		}
 	}
-	r.setMisuse(m)
 }
 
 // checkChangeIsOwed is called before ApplyConfChange takes effect. A change that matches no owed one
 // stands for the first, because a caller may edit it.
 func (r *raft) checkChangeIsOwed(cc raftpb.ConfChangeI) {
+	if !r.checksMisuse() {
+		return
+	}
+	defer r.freeStalls()
 	// A caller may give a member a fixed configuration before it begins to work.
 	settingUp := r.clock.now == 0 && r.lead == None && r.log.applyingIndex == 0
-	switch m := r.stalls().misuse; {
-	case r.own.logger == silent:
+	switch m := r.ensureMisuse(); {
 	case len(m.owed) > 0:
 		i := max(0, slices.IndexFunc(m.owed, func(e *raftpb.Entry) bool { return holdsChange(e, cc) }))
-		m.owed = slices.Concat(m.owed[:i], m.owed[i+1:])
-		r.setMisuse(m)
+		m.owed = slices.Delete(m.owed, i, i+1)
 	case !settingUp && r.wouldChangeConfig(cc):
 		r.logOnce(misplacedApplyConfChange, "ApplyConfChange was called without a committed change to apply, which can cause two leaders",
 			"remedy", "use ProposeConfChange, and call ApplyConfChange for its entry in CommittedEntries, before Advance or AckApply",
@@ -100,10 +96,12 @@ func holdsChange(e *raftpb.Entry, cc raftpb.ConfChangeI) bool {
 
 // checkChangesAreApplied is called before the entries up to index count as applied.
 func (r *raft) checkChangesAreApplied(index uint64) {
-	for m := r.stalls().misuse; len(m.owed) > 0 && m.owed[0].GetIndex() <= index; m = r.stalls().misuse {
+	if r.stalls == nil {
+		return
+	}
+	for m := &r.stalls.misuse; len(m.owed) > 0 && m.owed[0].GetIndex() <= index; {
 		skipped := m.owed[0]
 		m.owed = m.owed[1:]
-		r.setMisuse(m)
 		cc, err := raftpb.DecodeConfChange(skipped)
 		if err == nil && skipped.GetIndex() > m.replayedTo && !r.maySkipChanges() && r.wouldChangeConfig(cc) {
 			r.logOnce(missingApplyConfChange, "a configuration change was acknowledged without ApplyConfChange, so this member has the wrong voters",
@@ -128,13 +126,10 @@ func (r *raft) wouldChangeConfig(cc raftpb.ConfChangeI) bool {
 // its first entries are durable and applied.
 func (r *raft) checkFirstWrite(err error) {
 	bootstrapping := r.log.durable == 0 && r.log.committed > 0 && r.log.snapshot == nil && r.log.lastID().term == 1
-	if !bootstrapping {
+	if !bootstrapping || !r.checksMisuse() {
 		return
 	}
-	m := r.stalls().misuse
-	due := m.firstWrite.recur(err, r.clock.now, uint64(r.cfg.ElectionTick), firstWriteReportedAfter)
-	r.setMisuse(m)
-	if due {
+	if r.ensureMisuse().firstWrite.recur(err, r.clock.now, uint64(r.cfg.ElectionTick), firstWriteReportedAfter) {
 		r.logOnce(missingAdvance, "this member cannot campaign, because its first Ready has not been acknowledged",
 			"remedy", "save each Ready, and then call Advance, or AckAppend with its Mark; "+
 				"if the application already does, check whether the disk hangs",

@@ -5,15 +5,16 @@ import (
 	"log/slog"
 
 	"github.com/raft/raft/internal/confchange"
+	"github.com/raft/raft/internal/corehooks"
 	"github.com/raft/raft/progress"
 	"github.com/raft/raft/raftpb"
 )
 
 // raft is the deterministic state machine of one member. It uses no real time, disk or goroutine.
 type raft struct {
-	cfg *options
-	own *ownOptions
-	id  uint64
+	id uint64
+	// cfg is the caller's Config, with defaults for the fields that were not set.
+	cfg Config
 
 	// The fields of HardState, except for the commit index, which is in log.
 	term        uint64
@@ -29,9 +30,9 @@ type raft struct {
 	// forced is set if mayBeForced held at the start, and no leader has changed the log since.
 	forced bool
 	// slowVotes counts the slow writes of a term or vote in a row since a leader was known: see voteStored.
-	slowVotes uint8
+	slowVotes int
 	// confVersion counts how often the configuration was set.
-	confVersion uint32
+	confVersion uint64
 	lead        uint64
 	// leaderEpoch is the epoch that the leader gave this member: see Progress.Epoch.
 	leaderEpoch uint64
@@ -63,6 +64,12 @@ type raft struct {
 
 	// failed is the error that stopped this member. Every later call returns it.
 	failed error
+	// stalls is nil unless an error recurs, or the caller's use of the API is being checked.
+	stalls *stalls
+
+	// Only test tools set these two fields: see hooks.go and former.go.
+	observer corehooks.Observer
+	former   formerRules
 }
 
 // restoredConf is the configuration in a snapshot that ends at index.
@@ -78,9 +85,9 @@ type clock struct {
 	//   - follower: it last heard from its leader, or granted a vote.
 	//   - candidate: its campaign began.
 	//   - leader: it last checked its quorum.
-	election int32
+	election int
 	// timeout is the election timeout in ticks. It is less than 2*maxElectionTick.
-	timeout int32
+	timeout int
 	// With LeaseReads, this member has promised a leader to grant no votes before tick noVoteUntil.
 	// A new term or leader does not end the promise. 0 means no promise.
 	noVoteUntil uint64
@@ -113,24 +120,13 @@ type leadership struct {
 	// pace is nil if the whole log was durable and committed at the last tick.
 	pace *pace
 	// heartbeat counts the ticks since the last heartbeat.
-	heartbeat int32
+	heartbeat int
 	// The flag replicate is set if the next flush may have to send appends.
 	replicate bool
 	// noSnapshot is set if the storage had no snapshot to send. The leader retries after a tick.
 	noSnapshot bool
 	// entries allocates the entries of proposals.
 	entries slab[raftpb.Entry]
-}
-
-// inOneBlock returns a copy of l. If the cluster has at most three members, the copy and its table
-// share one allocation, which makes them faster to access.
-func (l leadership) inOneBlock() *leadership {
-	block := &struct {
-		leadership
-		members [3]progress.Progress
-	}{leadership: l}
-	block.table = append(block.members[:0], l.table...)
-	return &block.leadership
 }
 
 func newRaft(cfg *Config) (*raft, error) {
@@ -165,9 +161,8 @@ func newRaft(cfg *Config) (*raft, error) {
 		return nil, err
 	}
 	r := &raft{
-		cfg:         cfg.options(),
-		own:         cfg.ownOptions(),
 		id:          cfg.ID,
+		cfg:         *cfg,
 		term:        hs.GetTerm(),
 		vote:        hs.GetVote(),
 		incarnation: hs.GetIncarnation(),
@@ -175,9 +170,7 @@ func newRaft(cfg *Config) (*raft, error) {
 		log:         *log,
 		conf:        conf,
 		confIndex:   log.applied,
-	}
-	if observer != nil {
-		r.setObserver(observer)
+		observer:    observer,
 	}
 	stored := hardStateOf(hs)
 	r.hasHardState = stored != hardState{}
@@ -217,7 +210,7 @@ func (r *raft) hardState() hardState {
 
 // hardStateChanged reports whether the hard state differs from the last one handed out.
 func (r *raft) hardStateChanged() bool {
-	return r.out.version != r.out.handedVersion || r.log.committed != r.out.handedCommit
+	return r.out.version != r.out.handedVersion || r.log.committed != r.out.handedCommit || r.out.catchUpChanged
 }
 
 func (r *raft) softState() SoftState { return SoftState{Lead: r.lead, RaftState: r.state} }
@@ -225,10 +218,10 @@ func (r *raft) softState() SoftState { return SoftState{Lead: r.lead, RaftState:
 // logger creates a new logger on each call. Keeping one would cost memory in each of thousands of
 // idle members.
 func (r *raft) logger() *slog.Logger {
-	if r.own.logger == silent {
+	if r.cfg.Logger == silent {
 		return silent
 	}
-	return r.own.logger.With("member", r.id)
+	return r.cfg.Logger.With("member", r.id)
 }
 
 func (r *raft) preVote() bool     { return !r.cfg.DisablePreVote }
@@ -238,7 +231,7 @@ func (r *raft) checkQuorum() bool { return !r.cfg.DisableCheckQuorum }
 func (r *raft) fail(err error) error {
 	if r.failed == nil {
 		r.failed = err
-		if o := r.cfg.observer; o != nil {
+		if o := r.observer; o != nil {
 			o.Stopped(err)
 		}
 		r.logger().Error("stopped", "err", err, "role", r.state.String(), "term", r.term, "leader", r.lead,

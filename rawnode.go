@@ -107,7 +107,7 @@ func (rn *RawNode) propose(term uint64, data []byte) (err error) {
 			Type: raftpb.MsgProp, From: r.id, Term: term, Entries: []*raftpb.Entry{{Data: data}},
 		})
 	}
-	if o := r.cfg.observer; o != nil && err == nil {
+	if o := r.observer; o != nil && err == nil {
 		o.Proposed(data)
 	}
 	return err
@@ -152,7 +152,7 @@ func (rn *RawNode) ProposeConfChangeIn(term uint64, cc raftpb.ConfChangeI) error
 // effect on any member.
 func (rn *RawNode) ApplyConfChange(cc raftpb.ConfChangeI) (*raftpb.ConfState, error) {
 	err := rn.raft.applyConfChange(cc)
-	if o := rn.raft.cfg.observer; o != nil {
+	if o := rn.raft.observer; o != nil {
 		o.ConfChanged(cc, rn.raft.conf.ConfState())
 	}
 	return rn.raft.conf.ConfState(), err
@@ -175,7 +175,7 @@ func (rn *RawNode) Step(m *raftpb.Message) error {
 	if err != nil {
 		rn.raft.messageRefused(m, err)
 	}
-	if o := rn.raft.cfg.observer; o != nil {
+	if o := rn.raft.observer; o != nil {
 		o.Stepped(m, err)
 	}
 	return err
@@ -255,7 +255,7 @@ func (rn *RawNode) ReportUnreachable(id uint64) { rn.raft.reportUnreachable(id) 
 // acknowledges the snapshot.
 func (rn *RawNode) ReportSnapshot(id uint64, status SnapshotStatus) {
 	rn.raft.reportSnapshot(id, status)
-	if o := rn.raft.cfg.observer; o != nil {
+	if o := rn.raft.observer; o != nil {
 		o.SnapshotReported(id)
 	}
 }

@@ -371,7 +371,7 @@ func (r *raft) askLeader(holds bool, all ...askedReads) {
 	if !r.reads.incarnationRaised {
 		// Keys contain the incarnation, so that they differ from those before a restart. The
 		// request waits until the new incarnation is durable.
-		r.out.ensureWaiting().termDurable = r.out.durableVersion == r.out.version && !r.cfg.former.awaitIncarnation
+		r.out.ensureWaiting().termDurable = r.out.durableVersion == r.out.version && !r.former.awaitIncarnation
 		r.reads.incarnationRaised = true
 		r.incarnation++
 		r.out.version++

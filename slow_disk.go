@@ -37,12 +37,12 @@ const (
 )
 
 // addTicks returns a+b, but at most maxTicks.
-func addTicks(a, b int32) int32 { return a + min(b, maxTicks-a) }
+func addTicks(a, b int) int { return a + min(b, maxTicks-a) }
 
 // timeWrites counts ticks for the writes that are not durable yet.
-func (r *raft) timeWrites(ticks int32) {
+func (r *raft) timeWrites(ticks int) {
 	switch {
-	case r.cfg.former.ignoreSlowDisks:
+	case r.former.ignoreSlowDisks:
 	case r.leader != nil:
 		r.timeCommits(ticks)
 	case r.out.durableVersion < r.out.version:
@@ -54,7 +54,7 @@ func (r *raft) timeWrites(ticks int32) {
 // voteIsSlow reports whether the term or vote has waited for the disk for half an election timeout.
 // Two such writes do not fit into the timeout.
 func (r *raft) voteIsSlow() bool {
-	return r.out.waiting != nil && int(r.out.voteTicks) >= max(2, r.cfg.ElectionTick/2)
+	return r.out.waiting != nil && r.out.voteTicks >= max(2, r.cfg.ElectionTick/2)
 }
 
 // campaignOnTimeout campaigns, unless the last election still waits for this member's disk.
@@ -72,7 +72,7 @@ func (r *raft) campaignOnTimeout() error {
 // A held vote counts at once, because a caller that waits for its disk may pass no ticks meanwhile.
 func (r *raft) withholdsPreVote() bool {
 	isVote := func(m heldMessage) bool { return m.Type == raftpb.MsgVoteResp && !m.Reject }
-	return !r.cfg.former.ignoreSlowDisks && (r.voteIsSlow() || slices.ContainsFunc(r.out.waitingOrEmpty().held, isVote))
+	return !r.former.ignoreSlowDisks && (r.voteIsSlow() || slices.ContainsFunc(r.out.waitingOrEmpty().held, isVote))
 }
 
 // voteStored is called when a term or vote has become durable. If that was slow, the other members
@@ -87,7 +87,7 @@ func (r *raft) voteStored() {
 	}
 	r.slowVotes = min(r.slowVotes+1, maxSlowVotes)
 	shortest := int(min(slowFactor*took, int64(r.cfg.ElectionTick)<<r.slowVotes, maxElectionTick))
-	r.clock.election, r.clock.timeout = 0, int32(shortest+r.draw(shortest))
+	r.clock.election, r.clock.timeout = 0, shortest+r.draw(shortest)
 	r.logger().Info("slow disk: increasing the election timeout until a leader is known", "term", r.term,
 		"write_ticks", took, "timeout_ticks", r.clock.timeout)
 }
@@ -118,12 +118,12 @@ type pace struct {
 	// index is the entry that is being timed. It may be the next one that is appended.
 	index uint64
 	// waited is the number of ticks since that entry was appended. The entry before took `took` ticks.
-	waited, took int32
+	waited, took int
 	// stalledChecks counts the quorum checks at which leadership.lastAtQuorumCheck was not durable.
-	stalledChecks int32
+	stalledChecks int
 }
 
-func (r *raft) timeCommits(ticks int32) {
+func (r *raft) timeCommits(ticks int) {
 	l, last := r.leader, r.log.last()
 	if !r.checkQuorum() || min(r.log.durable, r.log.committed) == last {
 		l.pace = nil
@@ -154,7 +154,7 @@ func (r *raft) checkDisk() (stalled bool) {
 		}
 		return false
 	}
-	if r.cfg.former.ignoreSlowDisks {
+	if r.former.ignoreSlowDisks {
 		return true
 	}
 	p.stalledChecks++

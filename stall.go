@@ -14,7 +14,7 @@ const (
 )
 
 // stalls holds the errors that recur on a member. They only reach the log and Status, and never
-// affect the protocol. Clones share a value, so it is replaced instead of changed.
+// affect the protocol.
 type stalls struct {
 	// campaign: this voter hears no leader, and may not campaign.
 	campaign stall
@@ -56,18 +56,12 @@ func (s stall) describe(now uint64) string {
 	return s.err.Error()
 }
 
-// stalls returns a copy of this member's stalls.
-func (r *raft) stalls() stalls {
-	if r.own.stalls == nil {
-		return stalls{}
+// ensureStalls returns r.stalls, allocating it if nil.
+func (r *raft) ensureStalls() *stalls {
+	if r.stalls == nil {
+		r.stalls = &stalls{}
 	}
-	return *r.own.stalls
-}
-
-func (r *raft) setStalls(s *stalls) {
-	own := *r.own
-	own.stalls = s
-	r.own = &own
+	return r.stalls
 }
 
 // campaignRefused is called if this member may not campaign at an election timeout.
@@ -77,8 +71,7 @@ func (r *raft) campaignRefused(err error) {
 		r.checkFirstWrite(err)
 		return
 	}
-	s := r.stalls()
-	if s.campaign.recur(err, r.clock.now, uint64(r.cfg.ElectionTick), stallReportedAfter) {
+	if r.ensureStalls().campaign.recur(err, r.clock.now, uint64(r.cfg.ElectionTick), stallReportedAfter) {
 		remedy := "check that the application saves and applies each Ready, and calls Advance, or AckAppend and AckApply"
 		if r.log.last() < r.catchUp {
 			remedy = "connect a member that has the missing entries; if the cluster was forced to continue " +
@@ -88,14 +81,12 @@ func (r *raft) campaignRefused(err error) {
 			"election)", "err", err, "remedy", remedy,
 			"term", r.term, "applied", r.log.applied, "last", r.log.last(), "catch_up", r.hardState().catchUp)
 	}
-	r.setStalls(&s)
 }
 
 // endCampaignStall is called when this member campaigns, or finds a leader.
 func (r *raft) endCampaignStall() {
-	if s := r.stalls(); s.campaign.err != nil {
-		s.campaign = stall{}
-		r.setStalls(&s)
+	if r.stalls != nil {
+		r.stalls.campaign = stall{}
 	}
 }
 
@@ -106,33 +97,29 @@ func (r *raft) messageRefused(m *raftpb.Message, err error) {
 	if r.failed != nil || (t != raftpb.MsgApp && t != raftpb.MsgHeartbeat && t != raftpb.MsgSnap) {
 		return
 	}
-	s := r.stalls()
-	if s.leader.recur(err, r.clock.now, uint64(r.cfg.ElectionTick), stallReportedAfter) {
+	if r.ensureStalls().leader.recur(err, r.clock.now, uint64(r.cfg.ElectionTick), stallReportedAfter) {
 		r.logger().Error("this member keeps refusing messages from a leader", "err", err,
 			"remedy", "check that the transport delivers each message unchanged, and to the right member and cluster",
 			"term", r.term, "leader", r.lead)
 	}
-	r.setStalls(&s)
 }
 
 // rivalHeard is called for a message of a second leader in this term.
 func (r *raft) rivalHeard(m *raftpb.Message, err error) {
-	s := r.stalls()
-	if s.rival.recur(err, r.clock.now, uint64(r.cfg.ElectionTick), 0) {
+	if r.ensureStalls().rival.recur(err, r.clock.now, uint64(r.cfg.ElectionTick), 0) {
 		r.logger().Error("two leaders in one term: the cluster was bootstrapped with different peer lists, "+
 			"or a member lost its stored vote",
 			"term", r.term, "leader", r.lead, "other", m.From)
 	}
-	r.setStalls(&s)
 }
 
 // freeStalls frees the memory of the stalls if all are over.
 func (r *raft) freeStalls() {
-	s := r.own.stalls
+	s := r.stalls
 	if s == nil || s.misuse.isNeeded(r.clock.now, r.log.applied) {
 		return
 	}
 	if r.clock.now >= max(s.campaign.endsAt, s.leader.endsAt, s.rival.endsAt) {
-		r.setStalls(nil)
+		r.stalls = nil
 	}
 }

@@ -95,7 +95,7 @@ func (r *raft) basicStatus() BasicStatus {
 		LastIndex:        r.log.last(),
 		Durable:          r.log.durable,
 		LeadTransferee:   r.transfer.to(),
-		ConfigVersion:    uint64(r.confVersion),
+		ConfigVersion:    r.confVersion,
 		ConfigSettled:    r.state == StateLeader && r.configSettled() && !r.changesConfig(),
 		PendingConfIndex: pendingConf,
 		Lease:            r.failed == nil && r.state == StateLeader && r.committedInTerm() && r.leaseHolds() && r.indexForReads() == r.log.committed,
@@ -104,9 +104,10 @@ func (r *raft) basicStatus() BasicStatus {
 
 func (r *raft) status() Status {
 	s := Status{BasicStatus: r.basicStatus(), Config: r.conf.ConfState()}
-	stalls := r.stalls()
-	s.CannotCampaign = stalls.campaign.describe(r.clock.now)
-	s.RefusesLeader = stalls.leader.describe(r.clock.now)
+	if r.stalls != nil {
+		s.CannotCampaign = r.stalls.campaign.describe(r.clock.now)
+		s.RefusesLeader = r.stalls.leader.describe(r.clock.now)
+	}
 	r.withProgress(func(p PeerStatus) { s.Progress = append(s.Progress, p) })
 	return s
 }

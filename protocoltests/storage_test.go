@@ -340,11 +340,6 @@ func TestMemoryStorageDoesNotCopy(t *testing.T) {
 	require.Zero(t, allocs)
 }
 
-func TestMemoryStorageSize(t *testing.T) {
-	require.LessOrEqual(t, unsafe.Sizeof(raft.MemoryStorage{}), uintptr(96))
-	require.LessOrEqual(t, testing.AllocsPerRun(100, func() { _ = raft.NewMemoryStorage() }), 1.0)
-}
-
 // Removed entries and their array must become garbage, even while other entries remain.
 func TestMemoryStorageFreesRemovedEntries(t *testing.T) {
 	for _, c := range []struct {

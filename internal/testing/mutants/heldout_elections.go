@@ -221,8 +221,8 @@ var heldOutElections = []Mutant{
 		Number: "H76", Name: "timeouts-are-all-alike", File: "election.go",
 		Change:   "All members have the same election timeout.",
 		Expected: rules(Liveness),
-		Old:      `r.clock.timeout = int32(r.cfg.ElectionTick + r.draw(r.cfg.ElectionTick))`,
-		New:      `r.clock.timeout = int32(r.cfg.ElectionTick)`,
+		Old:      `r.clock.timeout = r.cfg.ElectionTick + r.draw(r.cfg.ElectionTick)`,
+		New:      `r.clock.timeout = r.cfg.ElectionTick`,
 	},
 	{
 		Number: "H78", Name: "gives-up-one-refusal-early", File: "internal/quorum/quorum.go",
@@ -315,7 +315,7 @@ var heldOutElections = []Mutant{
 		Number: "H126", Name: "lease-stands-still-in-a-pause", File: "election.go",
 		Change:   "Late ticks do not count for the lease. A leader that was suspended serves reads by a lease that has ended.",
 		Expected: rules(Linearizability),
-		Old:      "r.skip(int(late))\n",
+		Old:      "r.skip(late)\n",
 		New:      "r.advanceClock(0)\n",
 	},
 	{
@@ -336,8 +336,8 @@ var heldOutElections = []Mutant{
 		Number: "H139", Name: "quorum-looked-for-at-each-heartbeat", File: "election.go",
 		Change:   "A leader makes the quorum check with every heartbeat. If an answer takes longer, it steps down.",
 		Expected: rules(Liveness),
-		Old:      "r.transferTimedOut()\n\tif int(r.clock.election) >= r.cfg.ElectionTick {",
-		New:      "r.transferTimedOut()\n\tif int(r.clock.election) >= r.cfg.HeartbeatTick {",
+		Old:      "r.transferTimedOut()\n\tif r.clock.election >= r.cfg.ElectionTick {",
+		New:      "r.transferTimedOut()\n\tif r.clock.election >= r.cfg.HeartbeatTick {",
 	},
 	{
 		Number: "H140", Name: "higher-term-restarts-the-timer", File: "raft.go",
@@ -403,7 +403,7 @@ var heldOutElections = []Mutant{
 		Change: "Late ticks are counted one after the other. A member's timeout ends before it receives the messages that wait " +
 			"for it.",
 		Expected: rules(Liveness),
-		Old:      "late, limit, deferred := int32(min(n, maxTicks)-1), r.electionLimit(), r.timeoutDeferred()\n",
+		Old:      "late, limit, deferred := min(n, maxTicks)-1, r.electionLimit(), r.timeoutDeferred()\n",
 		New:      "for range n - 1 {\n\t\tr.tick()\n\t}\n\tlate, limit, deferred := int32(0), r.electionLimit(), r.timeoutDeferred()\n",
 	},
 	{
