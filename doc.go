@@ -120,28 +120,56 @@
 // # Files
 //
 // For those who change this package;
-// https://github.com/raft/raft/blob/main/docs/develop/durable-writes.md follows a write through them.
+// https://github.com/raft/raft/blob/main/docs/develop/durable-writes.md follows a write
+// through them. The tests of the protocol are in protocoltests.
 //
-//	rawnode.go, bootstrap.go  the synchronous API; how the log of a new cluster begins
-//	node*.go                  a goroutine and queues around a RawNode; no protocol
-//	ready.go                  makes the next Ready, and takes the caller's acknowledgements
-//	outbox.go                 holds messages back until their promises are durable
-//	raft.go                   the state, the roles, and Step: the term gate, then a switch per role
-//	election.go               ticks, campaigns, votes, pre-vote, check-quorum
-//	slow_disk.go              elections and leaders on slow disks
-//	replication.go            the leader: appends, snapshots, heartbeats, acknowledgements, commit
-//	follower.go               the follower's side of the same messages
-//	permits*.go               lets followers commit (Config.FollowerCommit), and keeps reads correct then
-//	membership.go             configuration changes
-//	epoch.go                  tells the new owner of a reused id from its former one
-//	forced.go                 ends the catch-up of a member that was forced to continue alone
-//	readonly.go, transfer.go  linearizable reads and leases; leadership transfer
-//	log*.go                   the log as one view over storage and memory
-//	arena.go                  allocates messages and entries in slabs, which are never reused
-//	validate.go               refuses messages of peers that break the protocol
-//	stall.go, misuse.go       log errors that recur, and mistakes of the caller
-//	hooks.go                  what other packages of this library may do beyond the API
-//	invariants.go             checks of the state, which tests run after every step
-//	clone.go, encode*.go      copy and encode a member, so that a search can branch and compare states
-//	protocoltests/            tests of the protocol, through the exported API
+// The API:
+//
+//	config.go          Config, with its defaults and limits
+//	storage.go         the interface through which the core reads the caller's log
+//	memory_storage.go  a Storage in memory
+//	rawnode.go         the synchronous API
+//	bootstrap.go       how the log of a new cluster begins
+//	ready.go           makes the next Ready, and takes the caller's acknowledgements
+//	status.go          the roles, and what a member reports of itself
+//	errors.go          the errors
+//	node.go            Node, a wrapper that makes a RawNode safe for goroutines; no protocol
+//	node_loop.go       its goroutine and its queue
+//	node_reads.go      its calls that wait for a read index, or for an applied index
+//	node_transfer.go   its calls that wait for a leadership transfer
+//
+// The protocol:
+//
+//	raft.go            the state, and Step: the term gate, then a switch for each role
+//	tick.go            the clock and its timeouts
+//	election.go        campaigns, votes, pre-vote, check-quorum
+//	replication.go     the leader: appends, snapshots, heartbeats, acknowledgements, commit
+//	follower.go        the follower's side of the same messages
+//	log.go             the log as one view over storage and memory
+//	log_unstable.go    its tail in memory
+//	log_terms.go       the terms of its recent entries
+//	log_apply.go       hands out its committed entries
+//	outbox.go          holds messages back until their promises are durable
+//	membership.go      configuration changes
+//	readonly.go        linearizable reads and leases
+//	transfer.go        leadership transfer
+//	permits.go         lets followers commit (Config.FollowerCommit), and keeps reads correct then
+//	slow_disk.go       elections and leaders on slow disks
+//	epoch.go           tells the new owner of a reused id from its former one
+//	forced.go          ends the catch-up of a member that was forced to continue alone
+//	validate.go        refuses messages of peers that break the protocol
+//
+// Helpers that make no decision of the protocol:
+//
+//	slabs.go           allocates messages and entries in blocks, which are never reused
+//	stall.go           logs errors that recur
+//	misuse.go          logs mistakes of the caller
+//
+// Support for test tools, which a reader of the protocol can skip:
+//
+//	invariants.go      checks of the state, which tests run after every step
+//	clone.go           copies a member, so that a search can branch
+//	encode.go          encodes a member and its messages, so that a search can compare states
+//	former.go          the behaviour of earlier versions, for the replay of their recordings
+//	hooks.go           what rafttest and replica may do beyond the API
 package raft

@@ -81,6 +81,7 @@ var notEncoded = []struct {
 	{"the entries of the write are already durable", "out.waiting.writes[].last", func(r *raft) { r.out.writes[0].last = 21 }, func(r *raft) { r.out.writes[0].last = 3 }},
 	{"a newer snapshot has replaced that of the write", "out.waiting.writes[].snapshot", func(r *raft) { r.out.writes[0].snapshot = 14 }, func(r *raft) { r.out.writes[0].snapshot = 0 }},
 	{"the hard state has changed, so the next Ready contains it anyway", "out.handedCommit", nil, func(r *raft) { r.out.handedCommit-- }},
+	{"the hard state has changed, so the next Ready contains it anyway", "out.catchUpChanged", nil, func(r *raft) { r.out.catchUpChanged = true }},
 	{"it is only a counter", "confVersion", nil, func(r *raft) { r.confVersion++ }},
 	{"free memory does not matter", "leader.entries", nil, func(r *raft) { r.leader.entries = slab[raftpb.Entry]{} }},
 	{"free memory does not matter", "out.ready.size", nil, func(r *raft) { r.out.ready.size++ }},

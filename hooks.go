@@ -99,4 +99,3 @@ func (r hooks) PermitAll(id uint64) {
 		r.noteAwaited(id, r.log.last())
 	}
 }
-

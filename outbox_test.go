@@ -383,7 +383,7 @@ func TestNodeProposalAfterReadyIsOffered(t *testing.T) {
 // another leader. Then only the term distinguishes the member's new keys from its old ones.
 func TestReadIndexKeysDifferBetweenTerms(t *testing.T) {
 	ask := func(term uint64) []byte {
-		r := &raft{cfg: &options{}, id: 2, term: term, lead: 1, leaderEpoch: 1, state: StateFollower}
+		r := &raft{id: 2, term: term, lead: 1, leaderEpoch: 1, state: StateFollower}
 		r.ensureReads().arrive(read{id: 1})
 		r.flushReads()
 		return r.reads.asked[0].keys[0]

@@ -78,23 +78,6 @@ type restoredConf struct {
 	conf  confchange.Config
 }
 
-type clock struct {
-	// now counts all ticks so far.
-	now uint64
-	// election counts the ticks since an event that depends on the role:
-	//   - follower: it last heard from its leader, or granted a vote.
-	//   - candidate: its campaign began.
-	//   - leader: it last checked its quorum.
-	election int
-	// timeout is the election timeout in ticks. It is less than 2*maxElectionTick.
-	timeout int
-	// With LeaseReads, this member has promised a leader to grant no votes before tick noVoteUntil.
-	// A new term or leader does not end the promise. 0 means no promise.
-	noVoteUntil uint64
-	// timeoutDeferredAt is the tick at which tickN last deferred a timeout.
-	timeoutDeferredAt uint64
-}
-
 // leadership is the state of a leader. A member gets a new one each time it becomes leader.
 type leadership struct {
 	table progress.Table

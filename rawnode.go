@@ -2,6 +2,7 @@ package raft
 
 import (
 	"fmt"
+	"log/slog"
 
 	"github.com/raft/raft/raftpb"
 )
@@ -290,3 +291,38 @@ func (rn *RawNode) Term(index uint64) (term uint64, err error) {
 // CheckInvariants checks the whole state of this member, and returns an error for the first violated
 // invariant. Tests and simulators can call it after every step. The cost grows with the size of the state.
 func (rn *RawNode) CheckInvariants() error { return rn.raft.checkInvariants() }
+
+// A Node needs the following methods besides the exported ones.
+
+// offer and accept are the two halves of Ready. A Node offers a Ready on a channel, and accepts it
+// only if its caller has received it. In between, the Node may only append proposals.
+func (rn *RawNode) offer(rd *Ready) error { return rn.raft.nextReady(rd) }
+func (rn *RawNode) accept(rd *Ready)      { rn.raft.accept(rd) }
+
+// takeResults removes the results of reads and transfers from the next Ready, and returns them.
+func (rn *RawNode) takeResults() (reads []ReadState, transfers []TransferResult) {
+	r := rn.raft
+	r.flush()
+	reads, transfers = r.reads.answers(), r.transfer.ended()
+	r.reads.take(reads)
+	r.transfer.take(transfers)
+	return reads, transfers
+}
+
+// leadsWithRoom reports whether this member leads, and fewer than limit entries wait for a Ready.
+func (rn *RawNode) leadsWithRoom(limit uint64) bool {
+	r := rn.raft
+	return r.state == StateLeader && r.log.last()-r.log.writingIndex < limit
+}
+
+func (rn *RawNode) lead() uint64          { return rn.raft.lead }
+func (rn *RawNode) applied() uint64       { return rn.raft.log.applied }
+func (rn *RawNode) committedInTerm() bool { return rn.raft.committedInTerm() }
+func (rn *RawNode) logger() *slog.Logger  { return rn.raft.logger() }
+
+// logWrongAck logs the error of an acknowledgement, which a Node cannot return to its caller.
+func (rn *RawNode) logWrongAck(err error) {
+	if err != nil {
+		rn.logger().Error("wrong acknowledgement: ignored an invalid call of AckAppend or AckApply", "err", err)
+	}
+}

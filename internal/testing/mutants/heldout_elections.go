@@ -115,7 +115,7 @@ var heldOutElections = []Mutant{
 		New:      `if active {`,
 	},
 	{
-		Number: "H18", Name: "transfer-never-ends", File: "election.go",
+		Number: "H18", Name: "transfer-never-ends", File: "tick.go",
 		Change:   "A transfer has no time limit. If its target fails, proposals are refused forever.",
 		Expected: rules(Liveness),
 		Old:      "r.leader.heartbeat++\n\tr.transferTimedOut()",
@@ -196,7 +196,7 @@ var heldOutElections = []Mutant{
 		New:      `r.term, r.vote = term, None`,
 	},
 	{
-		Number: "H73", Name: "silent-leader-is-kept", File: "election.go",
+		Number: "H73", Name: "silent-leader-is-kept", File: "tick.go",
 		Change: "If a follower that may not campaign hears nothing for an election timeout, it still follows the silent leader, " +
 			"and grants no votes.",
 		Expected: rules(Liveness),
@@ -218,7 +218,7 @@ var heldOutElections = []Mutant{
 		New:      `case false:`,
 	},
 	{
-		Number: "H76", Name: "timeouts-are-all-alike", File: "election.go",
+		Number: "H76", Name: "timeouts-are-all-alike", File: "tick.go",
 		Change:   "All members have the same election timeout.",
 		Expected: rules(Liveness),
 		Old:      `r.clock.timeout = r.cfg.ElectionTick + r.draw(r.cfg.ElectionTick)`,
@@ -276,7 +276,7 @@ var heldOutElections = []Mutant{
 		New:      "r.term, r.vote, r.leaderEpoch = term, None, 0\n\t\tr.clock.noVoteUntil = 0\n",
 	},
 	{
-		Number: "H112", Name: "joint-left-at-once-or-never", File: "election.go",
+		Number: "H112", Name: "joint-left-at-once-or-never", File: "tick.go",
 		Change: "A leader proposes the end of a joint configuration only when it applies something. If it cannot do so then, it " +
 			"never does.",
 		Expected: rules(JointExits),
@@ -312,14 +312,14 @@ var heldOutElections = []Mutant{
 		New:      "result.Err = &TransferError{Target: target, Reason: fmt.Sprintf(\"%d leads instead\", lead)}\n\t}",
 	},
 	{
-		Number: "H126", Name: "lease-stands-still-in-a-pause", File: "election.go",
+		Number: "H126", Name: "lease-stands-still-in-a-pause", File: "tick.go",
 		Change:   "Late ticks do not count for the lease. A leader that was suspended serves reads by a lease that has ended.",
 		Expected: rules(Linearizability),
 		Old:      "r.skip(late)\n",
 		New:      "r.advanceClock(0)\n",
 	},
 	{
-		Number: "H127", Name: "late-ticks-end-timeouts", File: "election.go",
+		Number: "H127", Name: "late-ticks-end-timeouts", File: "tick.go",
 		Change:   "A member that gets many late ticks campaigns before it receives the messages that wait for it.",
 		Expected: rules(Liveness),
 		Old:      `case late < left:`,
@@ -333,7 +333,7 @@ var heldOutElections = []Mutant{
 		New:      `|| pr.Match != r.log.last() || r.transfer.timeoutNowSent {`,
 	},
 	{
-		Number: "H139", Name: "quorum-looked-for-at-each-heartbeat", File: "election.go",
+		Number: "H139", Name: "quorum-looked-for-at-each-heartbeat", File: "tick.go",
 		Change:   "A leader makes the quorum check with every heartbeat. If an answer takes longer, it steps down.",
 		Expected: rules(Liveness),
 		Old:      "r.transferTimedOut()\n\tif r.clock.election >= r.cfg.ElectionTick {",
@@ -362,7 +362,7 @@ var heldOutElections = []Mutant{
 		New:      "m.Term, m.Index, m.LogTerm, m.Context = term, r.log.committed, last.term, context",
 	},
 	{
-		Number: "H154", Name: "outgoing-half-is-not-asked", File: "election.go",
+		Number: "H154", Name: "outgoing-half-is-not-asked", File: "tick.go",
 		Change:   "In a joint configuration, a candidate only asks the new voters, and can never win.",
 		Expected: rules(Liveness),
 		Old:      "\"math/rand/v2\"\n",
@@ -399,7 +399,7 @@ var heldOutElections = []Mutant{
 		New:      `case m.Term < r.term && m.Type != raftpb.MsgTimeoutNow:`,
 	},
 	{
-		Number: "H167", Name: "late-ticks-are-ticks", File: "election.go",
+		Number: "H167", Name: "late-ticks-are-ticks", File: "tick.go",
 		Change: "Late ticks are counted one after the other. A member's timeout ends before it receives the messages that wait " +
 			"for it.",
 		Expected: rules(Liveness),
@@ -445,7 +445,7 @@ var heldOutElections = []Mutant{
 		New:      "id.term > 0 && last.index < id.index {\n\t\tid = last",
 	},
 	{
-		Number: "H176", Name: "silent-about-changes", File: "election.go",
+		Number: "H176", Name: "silent-about-changes", File: "tick.go",
 		Change: "A member that may not campaign does not announce a committed change that only it knows. So the others do not " +
 			"ask for the vote that they need.",
 		Expected: rules(Liveness),

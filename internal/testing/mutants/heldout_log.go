@@ -39,7 +39,7 @@ var heldOutLog = []Mutant{
 		New:      `index,`,
 	},
 	{
-		Number: "H37", Name: "page-skips-the-rest", File: "log.go",
+		Number: "H37", Name: "page-skips-the-rest", File: "log_apply.go",
 		Change:   "If committed entries do not fit into a Ready, they count as handed out. They are never applied.",
 		Expected: rules(StateMachineSafety),
 		Old:      `l.applyingIndex = last`,
@@ -96,14 +96,14 @@ var heldOutLog = []Mutant{
 		New:      "\n",
 	},
 	{
-		Number: "H49", Name: "applies-before-durable", File: "log.go",
+		Number: "H49", Name: "applies-before-durable", File: "log_apply.go",
 		Change:   "Committed entries are handed out to be applied before they are durable on this member.",
 		Expected: rules(CommittedIsDurable, StateMachineSafety),
 		Old:      `lo, hi := l.applyingIndex+1, min(l.committed, l.durable)+1`,
 		New:      `lo, hi := l.applyingIndex+1, l.committed+1`,
 		Also: []Replacement{
 			{
-				File: "log.go",
+				File: "log_apply.go",
 				Old:  `l.applyingIndex < min(l.committed, l.durable) &&`,
 				New:  `l.applyingIndex < l.committed &&`,
 			},
@@ -131,7 +131,7 @@ var heldOutLog = []Mutant{
 		New:      `if matched && false {`,
 	},
 	{
-		Number: "H95", Name: "entries-behind-a-snapshot-early", File: "log.go",
+		Number: "H95", Name: "entries-behind-a-snapshot-early", File: "log_apply.go",
 		Change:   "Entries after a snapshot are handed out before the snapshot is applied.",
 		Expected: rules(StateMachineSafety, NoConfigGap),
 		Old:      `l.snapshotApplied() && l.applying.mayGrow`,
@@ -220,13 +220,13 @@ var heldOutLog = []Mutant{
 		New:      `case (m.Epoch < r.leaderEpoch && m.Epoch != 0) || (m.Epoch > r.leaderEpoch && r.leaderEpoch > 0):`,
 	},
 	{
-		Number: "H137", Name: "applying-without-bound", File: "log.go",
+		Number: "H137", Name: "applying-without-bound", File: "log_apply.go",
 		Change:   "Committed entries are handed out even if many are being applied already. Their size is not limited.",
 		Expected: rules(Liveness),
 		Old:      `l.applying.mayGrow(maxBytes)`,
 		New:      `l.applying.mayGrow(NoLimit)`,
 		Also: []Replacement{
-			{File: "log.go", Old: `room -= min(room, l.applying.orEmpty().bytes)`, New: `room -= 0`},
+			{File: "log_apply.go", Old: `room -= min(room, l.applying.orEmpty().bytes)`, New: `room -= 0`},
 		},
 	},
 	{

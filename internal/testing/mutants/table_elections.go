@@ -82,7 +82,7 @@ var tableElections = []Mutant{
 		New:      `if r.log.last() > 0 || r.hasHardState && !interrupted {`,
 	},
 	{
-		Number: "28", Name: "late-caller-never-campaigns", File: "election.go",
+		Number: "28", Name: "late-caller-never-campaigns", File: "tick.go",
 		Change:   "Late ticks never end a timeout. If a caller is always late by a tick, the member never campaigns.",
 		Expected: rules(Liveness),
 		Old:      "case deferred:\n",

@@ -73,14 +73,14 @@ var tablePermits = []Mutant{
 		New:      `if false {`,
 	},
 	{
-		Number: "380", Name: "used-permit-counts-as-unused", File: "permits_reads.go", Members: 3, Model: "permits-syncs",
+		Number: "380", Name: "used-permit-counts-as-unused", File: "permits.go", Members: 3, Model: "permits-syncs",
 		Change:   "A leader lets a read go on although the follower has synced the permitted entry.",
 		Expected: rules(Linearizability),
 		Old:      `m.FollowerCommit && m.Index <= r.log.committed`,
 		New:      `m.FollowerCommit`,
 	},
 	{
-		Number: "381", Name: "old-round-shows-a-permit-unused", File: "permits_reads.go", Members: 3, Model: "permits-syncs",
+		Number: "381", Name: "old-round-shows-a-permit-unused", File: "permits.go", Members: 3, Model: "permits-syncs",
 		Change:   "A leader lets a read go on because of an answer from before that read.",
 		Expected: rules(Linearizability),
 		Old:      `pr.UnusedRound < round`,

@@ -44,7 +44,7 @@ var tableReads = []Mutant{
 		New:      `uint64(r.cfg.ElectionTick - r.cfg.LeaseDriftTicks)`,
 	},
 	{
-		Number: "31b", Name: "late-ticks-shorten-the-promise", File: "election.go",
+		Number: "31b", Name: "late-ticks-shorten-the-promise", File: "tick.go",
 		Change: "Late ticks after the answer to a heartbeat count as if they had passed since then. The promise behind a lease " +
 			"ends too early.",
 		Expected: rules(Linearizability),

@@ -1,0 +1,242 @@
+package raft
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/raft/raft/raftpb"
+)
+
+// This file has the goroutine of a Node, and the ways in which calls reach it.
+
+// task is one call, handled by the node's goroutine.
+type task struct {
+	kind taskKind
+	data []byte
+	term uint64 // if not 0, only the leader of this term may append data
+	msg  *raftpb.Message
+	call func(*RawNode) error
+	read *readWaiter
+	// result receives the result of the call. It is nil if no caller waits.
+	result chan error
+}
+
+type taskKind uint8
+
+const (
+	taskCall taskKind = iota
+	taskPropose
+	taskStep
+	taskRead
+)
+
+// inboxSize is the number of calls that can be queued. Further calls wait. inboxSize also limits
+// the entries that proposeDirectly lets pile up before the next Ready.
+const inboxSize = 1024
+
+func (n *Node) run() {
+	n.mu.Lock()
+	defer func() {
+		n.exited = true
+		n.mu.Unlock()
+		close(n.ready)
+		close(n.done)
+	}()
+	for {
+		var offer chan Ready
+		var rd Ready
+		n.settle()
+		if n.rn.HasReady() {
+			n.err = n.rn.offer(&rd)
+			if n.err != nil {
+				return
+			}
+			offer = n.ready
+		}
+		if stop := n.await(offer, &rd); stop {
+			return
+		}
+	}
+}
+
+// await waits for the next event and handles it. While it waits, callers may propose directly.
+func (n *Node) await(offer chan Ready, rd *Ready) (stop bool) {
+	n.mu.Unlock()
+	select {
+	case t := <-n.inbox:
+		n.yield()
+		n.mu.Lock()
+		n.handleAll(t)
+	case <-n.proposed:
+		n.yield()
+		n.mu.Lock()
+	case <-n.ticked:
+		n.mu.Lock()
+		n.tick()
+	case offer <- *rd:
+		n.mu.Lock()
+		n.rn.accept(rd)
+	case <-n.advanced:
+		n.mu.Lock()
+		n.rn.Advance()
+	case <-n.stop:
+		n.mu.Lock()
+		return true
+	}
+	return false
+}
+
+// proposeDirectly appends data to this leader's log without waiting for the node's goroutine. It
+// does nothing and returns false if mu is held, the node has stopped, this member does not lead, or
+// too many entries are pending.
+func (n *Node) proposeDirectly(term uint64, data []byte) (done bool, err error) {
+	if !n.mu.TryLock() {
+		return false, nil
+	}
+	defer n.mu.Unlock()
+	if n.exited || !n.rn.leadsWithRoom(inboxSize) {
+		return false, nil
+	}
+	// If the node is offering a Ready now, that Ready lacks this entry. RawNode.accept allows that.
+	err = n.rn.propose(term, data)
+	select {
+	case n.proposed <- struct{}{}:
+	default:
+	}
+	return true, err
+}
+
+// handleAll handles t and all other queued calls, so that they share one Ready.
+func (n *Node) handleAll(t task) {
+	n.tick() // count the pending ticks first: they are older than the calls
+	n.handle(t)
+	for range len(n.inbox) {
+		n.handle(<-n.inbox)
+	}
+	n.tick() // these ticks may end the lease, so count them before the reads use it
+	n.reads.submit(n.rn)
+}
+
+func (n *Node) handle(t task) {
+	var err error
+	switch t.kind {
+	case taskPropose:
+		err = n.rn.propose(t.term, t.data)
+	case taskStep:
+		if err = n.rn.Step(t.msg); err != nil {
+			n.rn.logger().Debug("ignored a Raft message that could not be processed", "err", err)
+		}
+	case taskRead:
+		n.reads.add(t.read)
+	default:
+		err = t.call(n.rn)
+	}
+	if t.result != nil {
+		t.result <- err
+	}
+}
+
+func (n *Node) tick() {
+	if k := n.ticks.Swap(0); k > 0 {
+		n.rn.TickN(int(min(k, maxTicks)))
+		n.reads.retry(n.rn)
+		n.transfers = slices.DeleteFunc(n.transfers, func(w *transferWaiter) bool { return w.abandoned.Load() })
+	}
+}
+
+// settle gives the results of reads and transfers to the calls that wait for them.
+func (n *Node) settle() {
+	reads, transfers := n.rn.takeResults()
+	n.reads.settle(reads)
+	n.applied.settle(n.rn.applied())
+	n.settleTransfers(transfers)
+}
+
+// post queues a call for the goroutine.
+func (n *Node) post(ctx context.Context, t task) error {
+	if n.isDone() {
+		return n.stopped()
+	}
+	select {
+	case n.inbox <- t:
+		return nil
+	default:
+	}
+	select {
+	case n.inbox <- t:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-n.done:
+		return n.stopped()
+	}
+}
+
+// wait queues a call for the goroutine, and waits for its result.
+func (n *Node) wait(ctx context.Context, t task) error {
+	t.result = n.results.Get().(chan error)
+	if err := n.post(ctx, t); err != nil {
+		return err
+	}
+	select {
+	case err := <-t.result:
+		n.results.Put(t.result)
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-n.done:
+	}
+	// If the call was handled just before the node stopped, it must not return ErrStopped.
+	select {
+	case err := <-t.result:
+		return err
+	default:
+		return n.stopped()
+	}
+}
+
+func (n *Node) call(ctx context.Context, f func(*RawNode) error) error {
+	return n.wait(ctx, task{kind: taskCall, call: f})
+}
+
+func (n *Node) callAsync(f func(*RawNode)) {
+	// The error is ignored: it can only say that the node has stopped.
+	_ = n.post(context.Background(), task{kind: taskCall, call: func(rn *RawNode) error {
+		f(rn)
+		return nil
+	}})
+}
+
+func (n *Node) stopped() error {
+	if n.err != nil {
+		return fmt.Errorf("%w: %w", ErrStopped, n.err)
+	}
+	return ErrStopped
+}
+
+func (n *Node) isDone() bool {
+	select {
+	case <-n.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// waitsFor says why a call has not ended. On a follower, the parameter other is the format of the
+// reason, and gets the leader's id. On the leader, the function own returns the reason.
+func (n *Node) waitsFor(other string, own func() string) string {
+	if !n.mu.TryLock() {
+		return "this member is busy"
+	}
+	defer n.mu.Unlock()
+	switch s := n.rn.BasicStatus(); {
+	case s.Lead == None:
+		return "no leader is known"
+	case s.RaftState != StateLeader:
+		return fmt.Sprintf(other, s.Lead)
+	default:
+		return own()
+	}
+}
