@@ -57,6 +57,9 @@
 // between any two of these writes. The interface Storage defines what the caller must be able to
 // read back. https://github.com/raft/raft/blob/main/docs/core/storage.md says when to sync.
 //
+// By default, a member waits for each read of its Storage. If old entries or snapshots are slow to
+// read, set Config.BackgroundFetch. The caller of a RawNode must then call [RawNode.TakeFetches].
+//
 // # Transport
 //
 // A transport may lose, delay and reorder any message. It may repeat any message except MsgProp, whose
@@ -132,6 +135,7 @@
 //	bootstrap.go       how the log of a new cluster begins
 //	ready.go           makes the next Ready, and takes the caller's acknowledgements
 //	status.go          the roles, and what a member reports of itself
+//	counters.go        the events that Status counts
 //	errors.go          the errors
 //	node.go            Node, a wrapper that makes a RawNode safe for goroutines; no protocol
 //	node_loop.go       its goroutine and its queue
@@ -149,6 +153,7 @@
 //	log_unstable.go    its tail in memory
 //	log_terms.go       the terms of its recent entries
 //	log_apply.go       hands out its committed entries
+//	fetch.go           leaves slow reads of the storage to the caller (Config.BackgroundFetch)
 //	outbox.go          holds messages back until their promises are durable
 //	membership.go      configuration changes
 //	readonly.go        linearizable reads and leases

@@ -20,6 +20,7 @@ func (r *raft) heardFrom(m *raftpb.Message) error {
 		return malformed(m, "it has no Epoch, and counts on entries that this member lacks; if this recurs, the "+
 			"member has lost data: replace it under a new id, and let the transport carry Message.Epoch")
 	}
+	r.clock.leaderHeardAt = r.clock.now
 	r.clock.election = 0
 	if r.cfg.LeaseReads {
 		r.clock.noVoteUntil = r.clock.now + uint64(r.cfg.ElectionTick)

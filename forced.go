@@ -36,7 +36,7 @@ func (r *raft) mayBeForced(commit uint64) bool {
 
 // endCatchUpIfForced gives up the missing entries if this member was forced to continue alone.
 func (r *raft) endCatchUpIfForced() error {
-	if !r.forced || len(r.conf.Voters) != 1 || r.conf.Voters[0] != r.id || r.conf.Joint() {
+	if !r.forced || len(r.conf.Voters) != 1 || r.conf.Voters[0] != r.id || r.conf.Joint() || r.mayHideConfChange() {
 		return nil
 	}
 	pending, err := r.unappliedConfChange()

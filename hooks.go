@@ -34,6 +34,8 @@ func (r hooks) leads() bool { return r.state == StateLeader && r.failed == nil }
 
 func (r hooks) SetApplyLimit(bytes uint64) { r.cfg.MaxCommittedSizePerReady = bytes }
 
+func (r hooks) FetchAppends() { r.fetchesAppends = true }
+
 func (r hooks) StepDown() {
 	if r.leads() {
 		r.becomeFollower(r.term, None)
@@ -63,12 +65,7 @@ func (r hooks) ExcuseDisk() {
 	}
 }
 
-// ExcuseApply keeps a stall that applying cannot end: committed entries are missing, or a vote is not durable.
-func (r hooks) ExcuseApply() {
-	if r.log.last() >= r.catchUp && r.state != StateCandidate {
-		r.endCampaignStall()
-	}
-}
+func (r hooks) ExcuseApply() { r.replayProgressed() }
 
 func (r hooks) Resume(hs *raftpb.HardState) {
 	r.term, r.vote, r.incarnation, r.catchUp, r.hasHardState = hs.Term, hs.Vote, hs.Incarnation, hs.CatchUp, true

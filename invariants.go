@@ -14,7 +14,7 @@ func (r *raft) checkInvariants() error {
 	}
 	for _, check := range []func() (rule string, holds bool){
 		r.logIndexesAscend, r.tailIsContiguous, r.writesAscend, r.heldMessagesAreOfThisTerm, r.rolesFit, r.rolesHaveTheirState,
-		r.progressFits, r.quorumIsCommitted, r.uncommittedIsTheSum, r.readsAreCounted,
+		r.progressFits, r.quorumIsCommitted, r.uncommittedIsTheSum, r.readsAreCounted, r.fetchesFit,
 	} {
 		if rule, holds := check(); !holds {
 			return fmt.Errorf("raft: broken invariant: %s: %s", rule, r.describe())
@@ -147,4 +147,20 @@ func (r *raft) readsAreCounted() (string, bool) {
 		n += len(a.reads)
 	}
 	return "the counter of pending reads is correct", n == r.reads.pending
+}
+
+func (r *raft) fetchesFit() (string, bool) {
+	const rule = "entries that are fetched to be applied are committed, durable, and the next ones"
+	l, a := &r.log, r.log.applying.orEmpty()
+	lo, hi := a.fetch.Lo, a.fetch.Hi
+	switch {
+	case len(a.fetched) > 0 && a.fetch != Fetch{}:
+		return rule, false
+	case len(a.fetched) > 0:
+		lo = a.fetched[0].GetIndex()
+		hi = lo + uint64(len(a.fetched))
+	case a.fetch == Fetch{}:
+		return rule, true
+	}
+	return rule, r.replays() && lo == l.applyingIndex+1 && hi <= min(l.committed, l.durable)+1
 }

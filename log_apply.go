@@ -16,6 +16,11 @@ type applying struct {
 	// is busy, a Node may prepare the same Ready many times. Without this cache, the Node would
 	// read the entries again each time.
 	page page
+	// With Config.BackgroundFetch, these two fields take the place of page. The field fetch is the
+	// request that this member waits for, or zero. The field fetched holds its entries until they
+	// are handed out. They follow raftLog.applyingIndex.
+	fetch   Fetch
+	fetched []*raftpb.Entry
 	// These two fields cache the work of unappliedConfChange. The field scanned is the last index
 	// that was searched. The field change is the index of the last configuration change found.
 	scanned, change uint64
@@ -62,16 +67,22 @@ func (l *raftLog) nextCommitted(maxBytes uint64) ([]*raftpb.Entry, error) {
 	if !l.hasCommitted(maxBytes) {
 		return nil, nil
 	}
+	next := l.nextToApply(maxBytes)
+	if next.Lo >= l.offset {
+		return l.slice(next.Lo, next.Hi, next.MaxBytes)
+	}
+	return l.readPage(next.Lo, min(next.Hi, l.offset), next.MaxBytes)
+}
+
+// nextToApply returns the range and the size limit of the entries that may be handed out next.
+func (l *raftLog) nextToApply(maxBytes uint64) Fetch {
 	room := maxBytes
 	if room != NoLimit {
 		room -= min(room, l.applying.orEmpty().bytes)
 	}
 	lo, hi := l.applyingIndex+1, min(l.committed, l.durable)+1
 	hi = min(hi, l.applied+1+maxEntries(maxBytes))
-	if lo >= l.offset {
-		return l.slice(lo, hi, room)
-	}
-	return l.readPage(lo, min(hi, l.offset), room)
+	return Fetch{Lo: lo, Hi: hi, MaxBytes: room}
 }
 
 // readPage is like l.slice, but caches the entries until they are handed out. So it reads each
@@ -113,17 +124,18 @@ func (l *raftLog) hasCommitted(maxBytes uint64) bool {
 // before the snapshot's configuration.
 func (l *raftLog) snapshotApplied() bool { return l.snapshot == nil && l.applied+1 >= l.first }
 
-// handOut records that entries were handed out to be applied, and releases them from memory.
+// handOut records that entries were handed out to be applied.
 func (l *raftLog) handOut(ents []*raftpb.Entry) {
 	last := ents[len(ents)-1].GetIndex()
 	bytes := l.sizeOf(ents)
 	l.applyingIndex = last
 	a := l.ensureApplying()
-	a.page = page{}
+	a.page, a.fetched = page{}, nil
 	a.batches = append(a.batches, appliedBatch{last: last, bytes: bytes})
 	a.bytes += bytes
-	l.release(min(l.applyingIndex, l.durable))
 }
+
+func (l *raftLog) releaseHandedOut() { l.release(min(l.applyingIndex, l.durable)) }
 
 // releaseIfBehind releases the durable entries of a large tail if many more must be applied before them, as after
 // a restart. They would only take memory meanwhile.

@@ -142,6 +142,7 @@ func (m *logModel) HandOut(t *rapid.T) {
 	}
 	require.LessOrEqual(t, m.next-1, min(m.l.committed, m.l.durable))
 	m.l.handOut(committed)
+	m.l.releaseHandedOut()
 }
 
 // Write stores the oldest write and acknowledges it.

@@ -229,8 +229,6 @@ func TestLogRestoresSnapshot(t *testing.T) {
 		_, err = l.slice(i, 21, NoLimit)
 		require.ErrorIs(t, err, ErrCompacted)
 	}
-	_, err := l.readSnapshot()
-	require.ErrorIs(t, err, ErrSnapshotTemporarilyUnavailable, "the snapshot is not in the storage yet")
 	require.NoError(t, l.refreshFirst())
 	require.Equal(t, uint64(21), l.firstIndex(), "the old log in the storage does not lower the first index")
 
@@ -255,7 +253,7 @@ func TestLogReadSnapshot(t *testing.T) {
 		fake := newFakeStorage(storage)
 		fake.OnSnapshot = func() (*raftpb.Snapshot, error) { return snapshotAt(index, 1), nil }
 		l.storage = fake
-		s, err := l.readSnapshot()
+		s, err := l.snapshotOf(l.read(Fetch{}))
 		require.ErrorIs(t, err, want)
 		require.Equal(t, want == nil, s != nil)
 	}

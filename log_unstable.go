@@ -85,9 +85,14 @@ func (u *unstable) truncate(index uint64) {
 // the durable entries from memory.
 func (u *unstable) durableTo(index uint64) {
 	u.durable = max(u.durable, index)
-	if u.bytes > maxTailBytes || uint64(len(u.entries)) > maxEntries(maxTailBytes) {
+	if u.tailExceeds(maxTailBytes) {
 		u.release(u.durable)
 	}
+}
+
+// tailExceeds reports whether the entries in memory need more than this many bytes.
+func (u *unstable) tailExceeds(bytes uint64) bool {
+	return u.bytes > bytes || uint64(len(u.entries)) > maxEntries(bytes)
 }
 
 // restore replaces the whole log by a snapshot. keep is the old commit index. Entries up to keep

@@ -31,6 +31,7 @@ func handOut(t require.TestingT, l *raftLog, limit uint64) []*raftpb.Entry {
 	require.NoError(t, err)
 	if len(ents) > 0 {
 		l.handOut(ents)
+		l.releaseHandedOut()
 	}
 	return ents
 }

@@ -92,6 +92,7 @@ func (r *raft) confChangedAsLeader() {
 	former := l.table
 	l.table = former.Configure(r.conf, r.log.last()+1, l.lastEpoch)
 	r.noteRemovals(former)
+	r.beginSilences()
 	l.replicate = true
 	r.countSelf()
 	l.settleIndex = r.log.last() + 1

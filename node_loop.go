@@ -40,6 +40,8 @@ func (n *Node) run() {
 	defer func() {
 		n.exited = true
 		n.mu.Unlock()
+		close(n.exiting)
+		n.fetching.Wait()
 		close(n.ready)
 		close(n.done)
 	}()
@@ -47,6 +49,7 @@ func (n *Node) run() {
 		var offer chan Ready
 		var rd Ready
 		n.settle()
+		n.startFetches()
 		if n.rn.HasReady() {
 			n.err = n.rn.offer(&rd)
 			if n.err != nil {
@@ -151,6 +154,19 @@ func (n *Node) settle() {
 	n.reads.settle(reads)
 	n.applied.settle(n.rn.applied())
 	n.settleTransfers(transfers)
+}
+
+// startFetches starts a goroutine for each read that the member needs: see Config.BackgroundFetch.
+func (n *Node) startFetches() {
+	for _, f := range n.rn.TakeFetches() {
+		n.fetching.Go(func() {
+			res := f.Do(n.storage)
+			select {
+			case n.inbox <- task{kind: taskCall, call: func(rn *RawNode) error { return rn.Fetched(res) }}:
+			case <-n.exiting:
+			}
+		})
+	}
 }
 
 // post queues a call for the goroutine.

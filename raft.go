@@ -15,6 +15,9 @@ type raft struct {
 	id uint64
 	// cfg is the caller's Config, with defaults for the fields that were not set.
 	cfg Config
+	// fetchesAppends is set if the entries for followers are read in the background. Package replica
+	// sets only this part of Config.BackgroundFetch.
+	fetchesAppends bool
 
 	// The fields of HardState, except for the commit index, which is in log.
 	term        uint64
@@ -62,6 +65,8 @@ type raft struct {
 	// same contents.
 	lastHeartbeatResp *raftpb.Message
 
+	counters counters
+
 	// failed is the error that stopped this member. Every later call returns it.
 	failed error
 	// stalls is nil unless an error recurs, or the caller's use of the API is being checked.
@@ -108,6 +113,8 @@ type leadership struct {
 	replicate bool
 	// noSnapshot is set if the storage had no snapshot to send. The leader retries after a tick.
 	noSnapshot bool
+	// fetches holds the reads for followers that the caller has not taken yet.
+	fetches []Fetch
 	// entries allocates the entries of proposals.
 	entries slab[raftpb.Entry]
 }
@@ -154,6 +161,8 @@ func newRaft(cfg *Config) (*raft, error) {
 		conf:        conf,
 		confIndex:   log.applied,
 		observer:    observer,
+
+		fetchesAppends: cfg.BackgroundFetch,
 	}
 	stored := hardStateOf(hs)
 	r.hasHardState = stored != hardState{}
@@ -440,6 +449,7 @@ func (r *raft) setLeader(lead uint64) {
 	r.reads.failAll("the leader changed")
 	r.lead = lead
 	if lead != None {
+		r.counters.countLeader(lead)
 		if lead != r.id {
 			r.logger().Info("following a leader", "term", r.term, "leader", lead)
 		}

@@ -100,7 +100,7 @@ func (rn *RawNode) propose(term uint64, data []byte) (err error) {
 	case r.failed != nil:
 		return r.failed
 	case term != 0 && term != r.term:
-		return dropped(DropOtherTerm)
+		err = dropped(DropOtherTerm)
 	case r.state == StateLeader:
 		err = r.proposeData(data)
 	default:
@@ -111,7 +111,7 @@ func (rn *RawNode) propose(term uint64, data []byte) (err error) {
 	if o := r.observer; o != nil && err == nil {
 		o.Proposed(data)
 	}
-	return err
+	return r.counters.countDropped(err, 1)
 }
 
 // ProposeIn is like Propose, but only the leader of the given term may append data. If this member
@@ -126,7 +126,7 @@ func (rn *RawNode) propose(term uint64, data []byte) (err error) {
 // https://github.com/raft/raft/blob/main/docs/core/proposals.md for the proof.
 func (rn *RawNode) ProposeIn(term uint64, data []byte) error {
 	if term == 0 {
-		return dropped(DropOtherTerm)
+		return rn.raft.counters.countDropped(dropped(DropOtherTerm), 1)
 	}
 	return rn.propose(term, data)
 }
@@ -135,16 +135,16 @@ func (rn *RawNode) ProposeIn(term uint64, data []byte) error {
 // has covered all earlier changes, or if the current configuration does not allow it. The error then matches
 // ErrConfChangeRefused. A follower sends the change to the leader, and does not learn of a refusal.
 func (rn *RawNode) ProposeConfChange(cc raftpb.ConfChangeI) error {
-	return rn.raft.proposeConfChange(0, cc)
+	return rn.raft.counters.countDropped(rn.raft.proposeConfChange(0, cc), 1)
 }
 
 // ProposeConfChangeIn is like ProposeConfChange, but only the leader of the given term may append
 // the change. See ProposeIn.
 func (rn *RawNode) ProposeConfChangeIn(term uint64, cc raftpb.ConfChangeI) error {
 	if term == 0 {
-		return dropped(DropOtherTerm)
+		return rn.raft.counters.countDropped(dropped(DropOtherTerm), 1)
 	}
-	return rn.raft.proposeConfChange(term, cc)
+	return rn.raft.counters.countDropped(rn.raft.proposeConfChange(term, cc), 1)
 }
 
 // ApplyConfChange makes a committed configuration change take effect. Call it when you apply an
@@ -179,7 +179,7 @@ func (rn *RawNode) Step(m *raftpb.Message) error {
 	if o := rn.raft.observer; o != nil {
 		o.Stepped(m, err)
 	}
-	return err
+	return rn.raft.counters.countDropped(err, len(m.GetEntries()))
 }
 
 // HasReady reports whether Ready would return any work, or an error.
@@ -221,6 +221,21 @@ func (rn *RawNode) NeedsAckAppend() bool { return rn.raft.needsAckAppend() }
 // The returned messages depend only on the writes of Readys that the caller has already received. Send them
 // when all these writes are durable, and never before. No later Ready contains these messages.
 func (rn *RawNode) TakeAcks() []*raftpb.Message { return rn.raft.takeAcks() }
+
+// TakeFetches returns the reads of the Storage that this member needs, each only once. There are
+// none without Config.BackgroundFetch. HasReady does not report them, so call TakeFetches whenever
+// you have handled all Readys, before your loop waits for its next input.
+//
+// Call Do for each Fetch, on any goroutine and in any order. Pass each result to Fetched, also if
+// the read has failed or the leader has changed. A dropped Fetch keeps a follower from catching up,
+// or this member from applying entries.
+func (rn *RawNode) TakeFetches() []Fetch { return rn.raft.takeFetches() }
+
+// Fetched gives this member the result of a Fetch. Like any input, it may cause a Ready and further
+// fetches. The member ignores a result that it no longer needs, even a failed one. Otherwise an
+// error of the Storage has the same effect as without Config.BackgroundFetch. Fetched returns an
+// error only if the member has stopped.
+func (rn *RawNode) Fetched(res FetchResult) error { return rn.raft.fetched(res) }
 
 // AckApply acknowledges that the state machine has applied all entries up to index. The same index
 // may be acknowledged twice. The error matches ErrAck if no Ready has delivered the index yet.

@@ -73,9 +73,13 @@ func (r *raft) campaignRefused(err error) {
 	}
 	if r.ensureStalls().campaign.recur(err, r.clock.now, uint64(r.cfg.ElectionTick), stallReportedAfter) {
 		remedy := "check that the application saves and applies each Ready, and calls Advance, or AckAppend and AckApply"
-		if r.log.last() < r.catchUp {
+		switch {
+		case r.log.last() < r.catchUp:
 			remedy = "connect a member that has the missing entries; if the cluster was forced to continue " +
 				"without them, store this member's HardState with CatchUp 0"
+		case r.awaitsPage() && r.log.hasCommitted(r.cfg.MaxCommittedSizePerReady):
+			remedy = "check whether a read of the Storage hangs; with a RawNode, also check that the " +
+				"application calls TakeFetches, and passes each result to Fetched"
 		}
 		r.logger().Error("this voter has no contact with a leader, and may not campaign (it is not allowed to start an "+
 			"election)", "err", err, "remedy", remedy,
@@ -87,6 +91,14 @@ func (r *raft) campaignRefused(err error) {
 func (r *raft) endCampaignStall() {
 	if r.stalls != nil {
 		r.stalls.campaign = stall{}
+	}
+}
+
+// replayProgressed ends the stall of a member that must apply more entries before it campaigns. It keeps a
+// stall that applying cannot end: committed entries are missing, or a vote is not durable.
+func (r *raft) replayProgressed() {
+	if r.log.last() >= r.catchUp && r.state != StateCandidate {
+		r.endCampaignStall()
 	}
 }
 

@@ -82,6 +82,18 @@ type Status struct {
 	// with an error for five election timeouts. It holds the most recent error, and is cleared three
 	// election timeouts after the last one.
 	RefusesLeader string
+
+	// LeaderSilence is the number of ticks since this member last got an append, heartbeat or snapshot
+	// from a leader, or was the leader itself. Before that, it counts from the start. It is 0 on a
+	// leader.
+	LeaderSilence uint64
+	// PeerSilence gives, for the id of each other member, the number of ticks since its last response
+	// to this leader. A live member responds to each heartbeat. Before its first response, the count
+	// begins when this leader was elected or added the member, so also check that PeerStatus.Match is
+	// above 0. PeerSilence is nil if this member does not lead.
+	PeerSilence map[uint64]uint64
+	// Counters says what has happened since this member started.
+	Counters Counters
 }
 
 // PeerStatus is what a leader knows of one member.
@@ -137,7 +149,33 @@ func (r *raft) status() Status {
 		s.RefusesLeader = r.stalls.leader.describe(r.clock.now)
 	}
 	r.withProgress(func(p PeerStatus) { s.Progress = append(s.Progress, p) })
+	if r.leader == nil {
+		s.LeaderSilence = r.clock.now - r.clock.leaderHeardAt
+	} else {
+		s.PeerSilence = r.peerSilence()
+	}
+	s.Counters = r.exportCounters()
 	return s
+}
+
+func (r *raft) peerSilence() map[uint64]uint64 {
+	silence := make(map[uint64]uint64, len(r.leader.table))
+	for i := range r.leader.table {
+		if pr := &r.leader.table[i]; pr.ID != r.id {
+			silence[pr.ID] = r.clock.now - pr.HeardAt
+		}
+	}
+	return silence
+}
+
+// beginSilences lets the silence of the members that this leader has just begun to track count from
+// now. Only these have the newest epoch.
+func (r *raft) beginSilences() {
+	for i := range r.leader.table {
+		if pr := &r.leader.table[i]; pr.Epoch == r.leader.lastEpoch {
+			pr.HeardAt = r.clock.now
+		}
+	}
 }
 
 func (r *raft) withProgress(visit func(PeerStatus)) {

@@ -22,6 +22,8 @@ type clock struct {
 	noVoteUntil uint64
 	// timeoutDeferredAt is the tick at which tickN last deferred a timeout.
 	timeoutDeferredAt uint64
+	// leaderHeardAt is the tick from which Status.LeaderSilence counts.
+	leaderHeardAt uint64
 }
 
 func (r *raft) tick() {

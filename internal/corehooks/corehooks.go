@@ -11,6 +11,9 @@ var Of func(node any) Hooks
 type Hooks interface {
 	// SetApplyLimit changes Config.MaxCommittedSizePerReady.
 	SetApplyLimit(bytes uint64)
+	// FetchAppends turns on one part of Config.BackgroundFetch: TakeFetches returns the reads of entries
+	// for followers. Snapshots and entries to apply are still read at once, and elections do not change.
+	FetchAppends()
 	// StepDown makes a leader a follower, as if it had lost its quorum.
 	StepDown()
 	// Withdraw makes a pre-candidate a follower, unless it may still get late votes. Its election timer runs on.

@@ -29,7 +29,7 @@ var tableMembership = []Mutant{
 		Number: "34", Name: "bound-change-loses-its-term", File: "rawnode.go",
 		Change:   "If a configuration change is bound to a term, it can still take effect in a later one.",
 		Expected: rules(BoundProposals),
-		Old:      `return rn.raft.proposeConfChange(term, cc)`,
-		New:      `return rn.raft.proposeConfChange(0, cc)`,
+		Old:      `rn.raft.proposeConfChange(term, cc)`,
+		New:      `rn.raft.proposeConfChange(0, cc)`,
 	},
 }

@@ -1,0 +1,72 @@
+package protocoltests
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/raftpb"
+)
+
+// slowReplay starts a Node that must apply three entries again. Reading them takes a second, and then returns err.
+func slowReplay(t *testing.T, background bool, err error) (node *raft.Node, reading *atomic.Bool) {
+	disk := fake(storageOf(t, &raftpb.HardState{Term: 3, Commit: 13}, []uint64{1, 2, 3}, command(11, 3), command(12, 3), command(13, 3)))
+	reading = &atomic.Bool{}
+	disk.OnEntries = func(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
+		reading.Store(true)
+		defer reading.Store(false)
+		time.Sleep(time.Second)
+		if err != nil {
+			return nil, err
+		}
+		return disk.MemoryStorage.Entries(lo, hi, maxBytes)
+	}
+	node, startErr := raft.RestartNode(&raft.Config{ID: 1, Storage: disk, BackgroundFetch: background})
+	require.NoError(t, startErr)
+	t.Cleanup(node.Stop)
+	synctest.Wait()
+	require.True(t, reading.Load())
+	return node, reading
+}
+
+func TestNodeAnswersDuringFetch(t *testing.T) {
+	for background, want := range map[bool]time.Duration{true: 0, false: time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			node, _ := slowReplay(t, background, nil)
+			began := time.Now()
+			node.Status()
+			require.Equal(t, want, time.Since(began))
+			require.Len(t, (<-node.Ready()).CommittedEntries, 3)
+		})
+	}
+}
+
+// synctest fails if a goroutine is left.
+func TestNodeStopAwaitsFetch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node, reading := slowReplay(t, true, nil)
+		node.Stop()
+		require.False(t, reading.Load(), "the caller may close its storage now")
+		require.NoError(t, node.Err())
+	})
+}
+
+func TestNodeStopsIfFetchFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node, _ := slowReplay(t, true, errBrokenDisk)
+		<-node.Done()
+		require.ErrorIs(t, node.Err(), errBrokenDisk)
+	})
+}
+
+func TestNodeCountsProposalInTermZero(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node, _ := onlyVoter(t)
+		require.ErrorIs(t, node.ProposeIn(t.Context(), 0, nil), raft.ErrProposalDropped)
+		require.EqualValues(t, 1, node.Status().Counters.DroppedProposals[raft.DropOtherTerm])
+	})
+}
