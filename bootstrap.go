@@ -10,10 +10,10 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// Bootstrap initializes a new cluster with the given peers, one of which must be this member. The log
-// starts with the committed configuration changes that add the peers. Call Bootstrap with the same
-// peers, in any order, on every member. If a crash interrupts the first write, Bootstrap may be
-// called again. The error matches ErrConfig if the Storage is not empty or the peers cannot be
+// Bootstrap initializes a new cluster with the given peers, one of which must be this member. The
+// log starts with the committed configuration changes that add the peers. Call Bootstrap with the
+// same peers, in any order, on every member. If a crash interrupts the first write, Bootstrap may
+// be called again. The error matches ErrConfig if the Storage is not empty or the peers cannot be
 // used.
 func (rn *RawNode) Bootstrap(peers []Peer) error {
 	r := rn.raft

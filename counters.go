@@ -1,29 +1,33 @@
 package raft
 
-// Counters counts events on one member. All counts begin at 0 when the member starts, and only grow.
+// Counters counts events on one member. All counts begin at 0 when the member starts, and only
+// grow.
 type Counters struct {
 	// Elections counts the elections that this member has begun, each in a new term. A pre-vote is
 	// not an election.
 	Elections uint64
-	// LeaderChanges counts how often this member has learned of a leader other than the last one that
-	// it knew. That includes the first leader, and this member itself.
+	// LeaderChanges counts how often this member has learned of a leader other than the last one
+	// that it knew. That includes the first leader, and this member itself.
 	LeaderChanges uint64
-	// DroppedProposals counts the proposals that this member has refused with ErrProposalDropped, also
-	// those that a follower had forwarded. It has a key only for the reasons that have occurred. It
-	// cannot count proposals that were lost later, on the network or in a change of leader.
+	// DroppedProposals counts the proposals that this member has refused with ErrProposalDropped,
+	// also those that a follower had forwarded. It has a key only for the reasons that have
+	// occurred. It cannot count proposals that were lost later, on the network or in a change of
+	// leader.
 	DroppedProposals map[DropReason]uint64
-	// RejectedAppends counts the appends that followers have rejected while this member led, because
-	// their logs did not match.
+	// RejectedAppends counts the appends that followers have rejected while this member led,
+	// because their logs did not match.
 	RejectedAppends uint64
 	// SnapshotsSent counts the snapshots that this member has queued for followers, whether or not
 	// they have arrived.
 	SnapshotsSent uint64
-	// StorageReads counts the results of Storage.Entries and Storage.Snapshot that this member has got,
-	// also through a Fetch. StorageReadBytes is the size of the Data in these entries and snapshots.
+	// StorageReads counts the results of Storage.Entries and Storage.Snapshot that this member has
+	// got, also through a Fetch. StorageReadBytes is the size of the Data in these entries and
+	// snapshots.
 	StorageReads, StorageReadBytes uint64
 }
 
-// counters holds the values of Counters, except for the two in raftLog. They never affect the protocol.
+// counters holds the values of Counters, except for the two in raftLog. They never affect the
+// protocol.
 type counters struct {
 	elections, leaderChanges       uint64
 	rejectedAppends, snapshotsSent uint64

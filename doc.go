@@ -5,19 +5,23 @@
 //
 // # Overview
 //
-// Use this package if you bring your own storage and transport. Otherwise [github.com/raft/raft/replica] runs your
-// state machine with one import.
+// Use this package if you bring your own storage and transport. Otherwise
+// [github.com/raft/raft/replica] runs your state machine with one import.
 //
-// [StartNode] takes a [Config] with a [Storage], and returns a [Node], which has a goroutine. [RawNode] offers the same without one.
+// [StartNode] takes a [Config] with a [Storage], and returns a [Node], which has a goroutine.
+// [RawNode] offers the same without one.
 //
 //   - [Node.Propose], [Node.Step] and [Node.Tick] pass in commands, messages and time.
-//   - [Node.Ready] delivers a [Ready], which says what to store, send and apply. [Node.Advance] says that this is done.
-//   - [Node.ReadIndex] and [Node.WaitApplied] serve linearizable reads, and [Node.ProposeConfChange]
-//     proposes a membership change.
+//   - [Node.Ready] delivers a [Ready], which says what to store, send and apply. [Node.Advance]
+//     says that this is done.
+//   - [Node.ReadIndex] and [Node.WaitApplied] serve linearizable reads, and
+//     [Node.ProposeConfChange] proposes a membership change.
 //
-// [github.com/raft/raft/raftlog] is a storage, [github.com/raft/raft/rafthttp] a transport, and
-// [github.com/raft/raft/rafttest] a simulator. The rest of this comment is the contract between caller and library.
-// https://github.com/raft/raft/blob/main/docs/core/contract.md lists its rules, and rafttest checks that you follow them.
+// [github.com/raft/raft/raftlog] is a storage, [github.com/raft/raft/rafthttp] a
+// transport, and [github.com/raft/raft/rafttest] a simulator. The rest of this comment is
+// the contract between caller and library.
+// https://github.com/raft/raft/blob/main/docs/core/contract.md lists its rules, and
+// rafttest checks that you follow them.
 //
 //	for { // one goroutine, a RawNode
 //		select {
@@ -55,16 +59,17 @@
 // The caller writes Snapshot, Entries and HardState of a Ready in one atomic batch. If the storage
 // has no atomic batches, the caller writes them in this order. The library recovers from a crash
 // between any two of these writes. The interface Storage defines what the caller must be able to
-// read back. https://github.com/raft/raft/blob/main/docs/core/storage.md says when to sync.
+// read back. https://github.com/raft/raft/blob/main/docs/core/storage.md says when to
+// sync.
 //
 // By default, a member waits for each read of its Storage. If old entries or snapshots are slow to
 // read, set Config.BackgroundFetch. The caller of a RawNode must then call [RawNode.TakeFetches].
 //
 // # Transport
 //
-// A transport may lose, delay and reorder any message. It may repeat any message except MsgProp, whose
-// command would be applied twice. It must not change a message, and must report the outcome of each MsgSnap
-// with ReportSnapshot. Sending must not block the loop.
+// A transport may lose, delay and reorder any message. It may repeat any message except MsgProp,
+// whose command would be applied twice. It must not change a message, and must report the outcome
+// of each MsgSnap with ReportSnapshot. Sending must not block the loop.
 //
 // # Acknowledgement
 //
@@ -72,11 +77,10 @@
 // apply in parallel, call the two methods below instead. You may ask for the next Ready before you
 // call them.
 //
-//   - AckAppend(mark): the writes of all Readys up to the one with that Mark are
-//     durable. The caller makes the writes in the order of the Readys.
-//   - AckApply(index): the state machine has applied everything up to index. After a
-//     snapshot, the library hands out no entries to apply until the caller has
-//     acknowledged the snapshot.
+//   - AckAppend(mark): the writes of all Readys up to the one with that Mark are durable. The
+//     caller makes the writes in the order of the Readys.
+//   - AckApply(index): the state machine has applied everything up to index. After a snapshot, the
+//     library hands out no entries to apply until the caller has acknowledged the snapshot.
 //
 // Apply a configuration change or a snapshot only when the write of its Ready is durable.
 //
@@ -110,15 +114,15 @@
 //
 // # Defaults
 //
-// The defaults of Config are safe in production: pre-vote, check-quorum and step-down on removal are
-// on, and queues have limits. The options that turn these three off begin with Disable.
+// The defaults of Config are safe in production: pre-vote, check-quorum and step-down on removal
+// are on, and queues have limits. The options that turn these three off begin with Disable.
 //
 // # Starting
 //
 // In a new cluster, call StartNode, or NewRawNode and Bootstrap, on every member, with the same
 // peers. To restart a member, or to join an existing cluster, call RestartNode, or NewRawNode
-// alone. Before a restart, restore the state machine, and set Config.Applied to its last index.
-// A member that lost its disk must come back under a new id.
+// alone. Before a restart, restore the state machine, and set Config.Applied to its last index. A
+// member that lost its disk must come back under a new id.
 //
 // # Files
 //

@@ -8,37 +8,38 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// Suppose that a member is removed, loses its disk, and is added again under the same id, all in one
-// term. An acknowledgement from before the removal may still be on its way. If the leader believed it,
-// it would count entries that the member no longer has.
+// Suppose that a member is removed, loses its disk, and is added again under the same id, all in
+// one term. An acknowledgement from before the removal may still be on its way. If the leader
+// believed it, it would count entries that the member no longer has.
 //
 // So the leader gives each member that it adds an epoch: a counter that every configuration change
 // raises. Appends, heartbeats and snapshots carry the receiver's epoch, and answers repeat it. The
-// leader ignores an answer with another epoch (answeredBy). A member that knows its new epoch refuses
-// messages with older ones, and repeats its unanswered reads. Another leader has another term, so it
-// may use the same epochs again.
+// leader ignores an answer with another epoch (answeredBy). A member that knows its new epoch
+// refuses messages with older ones, and repeats its unanswered reads. Another leader has another
+// term, so it may use the same epochs again.
 //
-// The returning member also replays old configurations, and may be the only voter in one of them. So
-// it does not campaign until its log reaches the index that a leader has called committed.
+// The returning member also replays old configurations, and may be the only voter in one of them.
+// So it does not campaign until its log reaches the index that a leader has called committed.
 // HardState.CatchUp keeps that index across restarts.
 //
 // This file decides what a message without an epoch may do. Members of etcd's raft send such
 // messages, and a transport may drop the field.
-//   - An append or a snapshot is accepted. A leader's log only grows, so an old message is still true.
+//   - An append or a snapshot is accepted. A leader's log only grows, so an old message is still
+//     true.
 //   - A heartbeat is accepted, because its commit index is committed. An index beyond the log means
 //     ErrDataLoss, unless the heartbeat may be an old one (mayBeOldHeartbeat).
-//   - An acknowledgement counts, unless the leader already had that entry when it removed the sender
-//     (mayPrecedeRemoval). Then it only says where to probe. So the member catches up with one append
-//     for each round trip, until it has passed the index of its removal.
+//   - An acknowledgement counts, unless the leader already had that entry when it removed the
+//     sender (mayPrecedeRemoval). Then it only says where to probe. So the member catches up with
+//     one append for each round trip, until it has passed the index of its removal.
 //   - A rejection is accepted. It never changes Match.
 //   - An answer to a heartbeat is accepted. An old one names a round from before the removal. Since
 //     then, committing the change that added the member again has confirmed the leader. Leases use
 //     only rounds after the last change.
-//   - The key of a read holds the highest known commit index instead (membershipTag). After the first
-//     new append, that index is higher than any that the member knew before its removal.
+//   - The key of a read holds the highest known commit index instead (membershipTag). After the
+//     first new append, that index is higher than any that the member knew before its removal.
 //
-// Without epochs, the returning member itself cannot recognize old messages. Until it has caught up,
-// an old heartbeat may stop it, and an old append may give it an old configuration.
+// Without epochs, the returning member itself cannot recognize old messages. Until it has caught
+// up, an old heartbeat may stop it, and an old append may give it an old configuration.
 
 // removals lists the members that a leader has removed in its term, by ascending id.
 type removals struct {
@@ -113,9 +114,9 @@ func (r *raft) mayBeOldHeartbeat(m *raftpb.Message) bool {
 	return m.Epoch == 0 && r.leaderEpoch > 1 && m.Type == raftpb.MsgHeartbeat && m.Commit > r.log.last()
 }
 
-// membershipTag returns a number for read keys. It differs from the numbers that this id used
-// in this term before a removal, once the member has heard that it was added again. Without an
-// epoch, the highest known commit index serves: it then covers the change that added the member.
+// membershipTag returns a number for read keys. It differs from the numbers that this id used in
+// this term before a removal, once the member has heard that it was added again. Without an epoch,
+// the highest known commit index serves: it then covers the change that added the member.
 func (r *raft) membershipTag() uint64 {
 	if r.leaderEpoch != 0 {
 		return r.leaderEpoch

@@ -35,9 +35,9 @@ var (
 	// refused, or the change is in the log but ApplyConfChange found it illegal. A *ConfChangeError
 	// holds the reason.
 	ErrConfChangeRefused = errors.New("raft: configuration change refused")
-	// ErrReadDropped: a ReadIndex request failed, for example because the leader changed. Try again. A
-	// *ReadDroppedError holds the reason. Node.ReadIndex tries again by itself, and returns this error
-	// only at Config.MaxPendingReads.
+	// ErrReadDropped: a ReadIndex request failed, for example because the leader changed. Try
+	// again. A *ReadDroppedError holds the reason. Node.ReadIndex tries again by itself, and
+	// returns this error only at Config.MaxPendingReads.
 	ErrReadDropped = errors.New("raft: read dropped")
 	// ErrTransferFailed: the target did not become the leader. A *TransferError holds the reason.
 	ErrTransferFailed = errors.New("raft: leadership transfer failed")
@@ -45,16 +45,16 @@ var (
 	ErrCampaignRefused = errors.New("raft: campaign refused")
 	// ErrMalformed: a message breaks the protocol, and was ignored. The error is a *MalformedError.
 	ErrMalformed = errors.New("raft: malformed message")
-	// ErrStepLocalMsg: Step was given a message of a local type, such as MsgHup, which members never send
-	// to each other. The message was ignored.
+	// ErrStepLocalMsg: Step was given a message of a local type, such as MsgHup, which members
+	// never send to each other. The message was ignored.
 	ErrStepLocalMsg = errors.New("raft: local message from the network")
 	// ErrStepPeerNotFound: a response from a member outside the configuration was ignored.
 	ErrStepPeerNotFound = errors.New("raft: response from an unknown member")
 	// ErrNotLeader: only the leader can serve the request. This package never returns this error.
 	// Applications may use it.
 	ErrNotLeader = errors.New("raft: not the leader")
-	// ErrLeaseReads: ForgetLeader was called although Config.LeaseReads is set. That is not allowed,
-	// because the leader's lease relies on the follower not voting for another member.
+	// ErrLeaseReads: ForgetLeader was called although Config.LeaseReads is set. That is not
+	// allowed, because the leader's lease relies on the follower not voting for another member.
 	ErrLeaseReads = errors.New("raft: lease reads rely on the leader that would be forgotten")
 	// ErrAck: the caller acknowledged work that no Ready has delivered yet. It passed too high a
 	// Ready.Mark to AckAppend, or too high an index to AckApply. The call was ignored.
@@ -86,15 +86,16 @@ const (
 	DropNoLeader DropReason = iota + 1
 	// DropTransferring: a leadership transfer has begun. Try again when it has ended.
 	DropTransferring
-	// DropTooMuchUncommitted: a leader's uncommitted proposals, or a follower's unsent ones, have reached
-	// Config.MaxUncommittedSize. Try again later.
+	// DropTooMuchUncommitted: a leader's uncommitted proposals, or a follower's unsent ones, have
+	// reached Config.MaxUncommittedSize. Try again later.
 	DropTooMuchUncommitted
 	// DropNotMember: this leader was removed or made a learner, and will soon step down. Try again
 	// after an election. With Config.DisableStepDownOnRemoval, this reason does not occur.
 	DropNotMember
 	// DropForwardingDisabled: Config.DisableProposalForwarding is set, and this is not the leader.
 	DropForwardingDisabled
-	// DropOtherTerm: the term that was passed to ProposeIn or ProposeConfChangeIn is not the current term.
+	// DropOtherTerm: the term that was passed to ProposeIn or ProposeConfChangeIn is not the
+	// current term.
 	DropOtherTerm
 	// DropTooLarge: the data exceeds Config.MaxProposalSize. The proposal will never be accepted.
 	DropTooLarge

@@ -1,8 +1,8 @@
 package raft
 
 // An operator may force a cluster to continue with one member, after the others are lost: a tool
-// appends changes that remove them to the stored log, and stores that these are committed. The member
-// may have been catching up. It must then stop waiting for the missing entries.
+// appends changes that remove them to the stored log, and stores that these are committed. The
+// member may have been catching up. It must then stop waiting for the missing entries.
 //
 // It does so if all of this holds:
 //  1. At its start, its whole log was stored as committed, and ended with an entry of its term. No
@@ -11,11 +11,11 @@ package raft
 //  3. DisableStepDownOnRemoval is not set, or the member has voted in that term.
 //
 // A member that returns with an empty disk may also be the only voter of an old configuration, and
-// must go on waiting. To see that the conditions exclude it, suppose that a leader, not a tool, wrote
-// the log of 1 and 2. Then the leader of the member's present term has lost its vote, and left the
-// member as the only voter. Such a leader accepts no further change. So in this term, the member is
-// never removed, and no entry is committed without it. CatchUp came from a leader of this term or an
-// earlier one, so the member cannot lack an entry up to that index.
+// must go on waiting. To see that the conditions exclude it, suppose that a leader, not a tool,
+// wrote the log of 1 and 2. Then the leader of the member's present term has lost its vote, and
+// left the member as the only voter. Such a leader accepts no further change. So in this term, the
+// member is never removed, and no entry is committed without it. CatchUp came from a leader of this
+// term or an earlier one, so the member cannot lack an entry up to that index.
 //
 // With DisableStepDownOnRemoval, that leader can go on, remove the member, and add it again with an
 // empty disk. But then the member has no vote of this term stored, so 3 excludes it.

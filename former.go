@@ -10,9 +10,11 @@ package raft
 
 // formerRules lists how earlier versions behaved differently.
 type formerRules struct {
-	// ignoreSlowDisks turns the rules of slow_disk.go off. A leader's disk counts as stalled after one quorum check.
+	// ignoreSlowDisks turns the rules of slow_disk.go off. A leader's disk counts as stalled after
+	// one quorum check.
 	ignoreSlowDisks bool
-	// resendProbes repeats even a large probe with its entries. A follower's answer to an empty one omits pending writes.
+	// resendProbes repeats even a large probe with its entries. A follower's answer to an empty one
+	// omits pending writes.
 	resendProbes bool
 	// awaitIncarnation makes answers to heartbeats wait for the write of a new incarnation.
 	awaitIncarnation bool

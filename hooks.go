@@ -5,7 +5,8 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// hooks implements corehooks.Hooks, which has the contracts. It is the only way into the core besides its API.
+// hooks implements corehooks.Hooks, which has the contracts. It is the only way into the core
+// besides its API.
 type hooks struct{ *raft }
 
 func init() {

@@ -137,8 +137,8 @@ func (l *raftLog) handOut(ents []*raftpb.Entry) {
 
 func (l *raftLog) releaseHandedOut() { l.release(min(l.applyingIndex, l.durable)) }
 
-// releaseIfBehind releases the durable entries of a large tail if many more must be applied before them, as after
-// a restart. They would only take memory meanwhile.
+// releaseIfBehind releases the durable entries of a large tail if many more must be applied before
+// them, as after a restart. They would only take memory meanwhile.
 func (l *raftLog) releaseIfBehind() {
 	if l.bytes > maxTailBytes/8 && l.applyingIndex+4*uint64(len(l.entries)) < l.offset {
 		l.release(l.durable)

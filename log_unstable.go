@@ -123,7 +123,8 @@ func (u *unstable) release(index uint64) {
 	u.offset = index + 1
 	u.released += n
 	if u.released > max(smallTail, len(u.entries)) || before-u.bytes >= uint64(n)*hugeEntry {
-		// Released entries fill most of the array, or hold much data. Copy the others, so that the array can be freed.
+		// Released entries fill most of the array, or hold much data. Copy the others, so that the
+		// array can be freed.
 		u.entries = append([]*raftpb.Entry(nil), u.entries...)
 		u.released = 0
 	}

@@ -15,8 +15,8 @@ import (
 // a log that the caller also stores on disk. Write each Ready with Save, or with ApplySnapshot,
 // Append and SetHardState in this order. All methods may be called from any goroutine.
 //
-// The library assumes that everything a Storage returns at start is durable. So if a
-// MemoryStorage is filled from a log on disk, sync that log first.
+// The library assumes that everything a Storage returns at start is durable. So if a MemoryStorage
+// is filled from a log on disk, sync that log first.
 //
 // The caller and the storage share snapshots, entries, and the slices that Entries returns. Neither
 // may change them. The storage never overwrites an element of a slice that it has returned.
@@ -35,8 +35,8 @@ type MemoryStorage struct {
 // NewMemoryStorage returns an empty storage.
 func NewMemoryStorage() *MemoryStorage { return &MemoryStorage{} }
 
-// Clone returns a storage with the same content. Later changes of one of the two do not affect
-// the other. The cost does not depend on the amount of data.
+// Clone returns a storage with the same content. Later changes of one of the two do not affect the
+// other. The cost does not depend on the amount of data.
 func (s *MemoryStorage) Clone() *MemoryStorage {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -158,8 +158,8 @@ func (s *MemoryStorage) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error
 	return limitSize(s.entries[lo-s.start.index-1:hi-s.start.index-1], maxBytes), nil
 }
 
-// Snapshot implements Storage. It returns the last snapshot that was applied or created. If the
-// log was compacted beyond that snapshot, it returns an error.
+// Snapshot implements Storage. It returns the last snapshot that was applied or created. If the log
+// was compacted beyond that snapshot, it returns an error.
 func (s *MemoryStorage) Snapshot() (*raftpb.Snapshot, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -203,9 +203,9 @@ func (s *MemoryStorage) applySnapshot(snap *raftpb.Snapshot) {
 //
 // cs is the configuration after entry i, as returned by ApplyConfChange. If cs is nil, the
 // configuration of the last snapshot is used. If that is missing too, CreateSnapshot returns an
-// error: a member that starts from a snapshot without a configuration would never campaign.
-// Pass nil only if the configuration has not changed since the last snapshot. CreateSnapshot does
-// not check that, and a member that starts from the snapshot would have outdated voters.
+// error: a member that starts from a snapshot without a configuration would never campaign. Pass
+// nil only if the configuration has not changed since the last snapshot. CreateSnapshot does not
+// check that, and a member that starts from the snapshot would have outdated voters.
 //
 // The error is ErrSnapOutOfDate if there is a snapshot at i or later, ErrCompacted if i lies before
 // FirstIndex()-1, and ErrUnavailable if i lies after LastIndex.

@@ -8,12 +8,13 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// misuse lets a member notice mistakes of its caller, and log each kind once. It never affects the protocol.
+// misuse lets a member notice mistakes of its caller, and log each kind once. It never affects the
+// protocol.
 type misuse struct {
 	// owed are the configuration changes that were handed out, and wait for ApplyConfChange.
 	owed []*raftpb.Entry
-	// Without Config.Applied, a caller may restore a later state, and skip the entries up to it by itself.
-	// replayedTo is then the commit index at start.
+	// Without Config.Applied, a caller may restore a later state, and skip the entries up to it by
+	// itself. replayedTo is then the commit index at start.
 	replayedTo uint64
 	// firstWrite recurs while the member cannot campaign because no write was ever acknowledged.
 	firstWrite stall
@@ -29,8 +30,9 @@ const (
 	missingAdvance
 )
 
-// firstWriteReportedAfter is a multiple of ElectionTick. The core cannot see whether a write is still under way,
-// so it waits far longer than a working disk needs for the few entries of Bootstrap.
+// firstWriteReportedAfter is a multiple of ElectionTick. The core cannot see whether a write is
+// still under way, so it waits far longer than a working disk needs for the few entries of
+// Bootstrap.
 const firstWriteReportedAfter = 40
 
 func (m *misuse) isNeeded(now, applied uint64) bool {
@@ -69,8 +71,8 @@ func (r *raft) noteOwedChanges(committed []*raftpb.Entry) {
 	}
 }
 
-// checkChangeIsOwed is called before ApplyConfChange takes effect. A change that matches no owed one
-// stands for the first, because a caller may edit it.
+// checkChangeIsOwed is called before ApplyConfChange takes effect. A change that matches no owed
+// one stands for the first, because a caller may edit it.
 func (r *raft) checkChangeIsOwed(cc raftpb.ConfChangeI) {
 	if !r.checksMisuse() {
 		return
@@ -111,7 +113,8 @@ func (r *raft) checkChangesAreApplied(index uint64) {
 	}
 }
 
-// maySkipChanges reports whether a snapshot will replace the configuration, or the caller may leave changes out: see AppliedStorage.
+// maySkipChanges reports whether a snapshot will replace the configuration, or the caller may leave
+// changes out: see AppliedStorage.
 func (r *raft) maySkipChanges() bool {
 	_, edits := r.log.storage.(AppliedStorage)
 	return r.restored != nil || edits && len(r.conf.Voters) > 0
@@ -122,8 +125,8 @@ func (r *raft) wouldChangeConfig(cc raftpb.ConfChangeI) bool {
 	return err == nil && !proto.Equal(next.ConfState(), r.conf.ConfState())
 }
 
-// checkFirstWrite is called if a member without a vote hears no leader. After Bootstrap, it becomes a voter only when
-// its first entries are durable and applied.
+// checkFirstWrite is called if a member without a vote hears no leader. After Bootstrap, it becomes
+// a voter only when its first entries are durable and applied.
 func (r *raft) checkFirstWrite(err error) {
 	bootstrapping := r.log.durable == 0 && r.log.committed > 0 && r.log.snapshot == nil && r.log.lastID().term == 1
 	if !bootstrapping || !r.checksMisuse() {

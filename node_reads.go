@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 )
 
-// ReadIndex returns an index for a linearizable read (thesis §6.4): pass it to WaitApplied, and then
-// read the state machine. ReadIndex waits, and tries again after elections. If ctx is done first, the error
-// matches ctx.Err(), and says what the read was waiting for. The error matches ErrReadDropped only if
-// Config.MaxPendingReads calls are already waiting.
+// ReadIndex returns an index for a linearizable read (thesis §6.4): pass it to WaitApplied, and
+// then read the state machine. ReadIndex waits, and tries again after elections. If ctx is done
+// first, the error matches ctx.Err(), and says what the read was waiting for. The error matches
+// ErrReadDropped only if Config.MaxPendingReads calls are already waiting.
 func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
 	w := &readWaiter{done: make(chan struct{})}
 	if err := n.post(ctx, task{kind: taskRead, read: w}); err != nil {
@@ -127,10 +127,12 @@ func (nr *nodeReads) settle(states []ReadState) {
 	}
 }
 
-// WaitApplied waits until the state machine has applied an index, and Advance or AckApply has acknowledged that.
-// A linearizable read is ReadIndex, then WaitApplied with its result, then the read of the state machine.
+// WaitApplied waits until the state machine has applied an index, and Advance or AckApply has
+// acknowledged that. A linearizable read is ReadIndex, then WaitApplied with its result, then the
+// read of the state machine.
 //
-// Do not call it from the goroutine that calls Advance or AckApply. The error matches ctx.Err() or ErrStopped.
+// Do not call it from the goroutine that calls Advance or AckApply. The error matches ctx.Err() or
+// ErrStopped.
 func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
 	if n.hasApplied(index) {
 		return nil
@@ -154,7 +156,8 @@ func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
 	}
 }
 
-// hasApplied is a shortcut that does not wait for the node's goroutine. It returns false if that is busy.
+// hasApplied is a shortcut that does not wait for the node's goroutine. It returns false if that is
+// busy.
 func (n *Node) hasApplied(index uint64) bool {
 	if !n.mu.TryLock() {
 		return false

@@ -7,9 +7,9 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// With Config.FollowerCommit, a leader sends a permit to a follower that waits for an entry. The permit says:
-// "This entry is durable here, and we two are a quorum." The follower commits the entry once it is durable there,
-// too. docs/core/follower-commits.md has the proof.
+// With Config.FollowerCommit, a leader sends a permit to a follower that waits for an entry. The
+// permit says: "This entry is durable here, and we two are a quorum." The follower commits the
+// entry once it is durable there, too. docs/core/follower-commits.md has the proof.
 
 // proposed handles MsgProp on the leader.
 func (r *raft) proposed(m *raftpb.Message) error {
@@ -30,8 +30,8 @@ func (r *raft) noteAwaited(id, index uint64) {
 	}
 }
 
-// awaitsPermit reports whether a follower waits for entries that it may commit by itself. If pendingConf is
-// applied, all uncommitted entries are commands of this term.
+// awaitsPermit reports whether a follower waits for entries that it may commit by itself. If
+// pendingConf is applied, all uncommitted entries are commands of this term.
 func (r *raft) awaitsPermit(pr *progress.Progress) bool {
 	return pr.Awaited > max(pr.Permitted, r.log.committed) && pr.State == progress.Replicate &&
 		r.leader.pendingConf <= r.log.applied && r.leader.table.IsQuorum(r.id, pr.ID)
@@ -47,8 +47,8 @@ func (r *raft) owesPermits() bool {
 	return false
 }
 
-// sendPermit permits the awaited entries that are durable here, and were sent. A permit is never repeated:
-// without it, the follower learns of the commit in the usual way.
+// sendPermit permits the awaited entries that are durable here, and were sent. A permit is never
+// repeated: without it, the follower learns of the commit in the usual way.
 func (r *raft) sendPermit(pr *progress.Progress) {
 	index := min(pr.Awaited, r.log.durable, pr.Next-1)
 	if index <= max(pr.Permitted, r.log.committed) || !r.awaitsPermit(pr) {
@@ -64,7 +64,8 @@ func (r *raft) sendPermit(pr *progress.Progress) {
 	r.send(m)
 }
 
-// takePermit handles a permit on the follower. A permit gets no answer, even if it has overtaken its entry.
+// takePermit handles a permit on the follower. A permit gets no answer, even if it has overtaken
+// its entry.
 func (r *raft) takePermit(m *raftpb.Message) error {
 	if !r.cfg.FollowerCommit || m.Index <= r.log.committed {
 		return nil
@@ -93,8 +94,9 @@ func (o *outbox) dropPermit() {
 	}
 }
 
-// A follower may have answered a permitted entry, so a read usually waits until that entry is committed. If no
-// follower can store it, the read goes on as soon as a heartbeat round has shown that.
+// A follower may have answered a permitted entry, so a read usually waits until that entry is
+// committed. If no follower can store it, the read goes on as soon as a heartbeat round has shown
+// that.
 
 // indexForReads returns, on a leader, the highest index that any member may have committed.
 func (r *raft) indexForReads() uint64 {
@@ -105,8 +107,8 @@ func (r *raft) indexForReads() uint64 {
 	return index
 }
 
-// heldRead is a confirmed read whose index is not known to be committed. The caller must not get that index yet:
-// the next leader's log may end before it, and the read would wait for ever.
+// heldRead is a confirmed read whose index is not known to be committed. The caller must not get
+// that index yet: the next leader's log may end before it, and the read would wait for ever.
 type heldRead struct {
 	read
 	index uint64
@@ -126,15 +128,17 @@ func (rd *reads) holdsAny() bool { return rd != nil && len(rd.held) > 0 }
 // heldNeedRound reports whether a read was held since the last round began.
 func (rd *reads) heldNeedRound() bool { return rd.holdsAny() && rd.held[len(rd.held)-1].round == 0 }
 
-// noteUnusedPermits handles the answer to a round. If the follower had synced no uncommitted entry, it
-// cannot have committed one before the round began. Its commit index would not prove that: a restart may lower it.
+// noteUnusedPermits handles the answer to a round. If the follower had synced no uncommitted entry,
+// it cannot have committed one before the round began. Its commit index would not prove that: a
+// restart may lower it.
 func (r *raft) noteUnusedPermits(pr *progress.Progress, m *raftpb.Message, round uint64) {
 	if m.FollowerCommit && m.Index <= r.log.committed {
 		pr.UnusedRound = max(pr.UnusedRound, round)
 	}
 }
 
-// permitsUnused reports whether this leader's commit index covers all that followers had committed when a round began.
+// permitsUnused reports whether this leader's commit index covers all that followers had committed
+// when a round began.
 func (r *raft) permitsUnused(round uint64) bool {
 	if round == 0 {
 		return false

@@ -15,8 +15,8 @@ type raft struct {
 	id uint64
 	// cfg is the caller's Config, with defaults for the fields that were not set.
 	cfg Config
-	// fetchesAppends is set if the entries for followers are read in the background. Package replica
-	// sets only this part of Config.BackgroundFetch.
+	// fetchesAppends is set if the entries for followers are read in the background. Package
+	// replica sets only this part of Config.BackgroundFetch.
 	fetchesAppends bool
 
 	// The fields of HardState, except for the commit index, which is in log.
@@ -32,7 +32,8 @@ type raft struct {
 	hasHardState bool
 	// forced is set if mayBeForced held at the start, and no leader has changed the log since.
 	forced bool
-	// slowVotes counts the slow writes of a term or vote in a row since a leader was known: see voteStored.
+	// slowVotes counts the slow writes of a term or vote in a row since a leader was known: see
+	// voteStored.
 	slowVotes int
 	// confVersion counts how often the configuration was set.
 	confVersion uint64
@@ -97,8 +98,8 @@ type leadership struct {
 	// covers the configuration, and stores both. So once the entry is committed, a majority has
 	// stored the fact that the configuration is committed.
 	settleIndex uint64
-	// pendingConf is the highest index that may hold a configuration change which is not
-	// applied yet. The next change waits until pendingConf is applied (thesis §4.1).
+	// pendingConf is the highest index that may hold a configuration change which is not applied
+	// yet. The next change waits until pendingConf is applied (thesis §4.1).
 	pendingConf uint64
 	// uncommitted is the size of the data in all uncommitted entries, in bytes.
 	uncommitted uint64

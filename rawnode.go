@@ -10,8 +10,8 @@ import (
 // Peer is an initial member of a new cluster, as passed to StartNode or Bootstrap.
 type Peer struct {
 	ID uint64
-	// Context is application data, such as the member's address. It is stored in the configuration change
-	// that adds the member.
+	// Context is application data, such as the member's address. It is stored in the configuration
+	// change that adds the member.
 	Context []byte
 }
 
@@ -38,8 +38,8 @@ type RawNode struct {
 // NewRawNode returns a member that continues from cfg.Storage. If the Storage is empty, call
 // Bootstrap to create a new cluster, or wait for a message from the leader of an existing one.
 //
-// The error matches ErrConfig if cfg cannot be used, and ErrDataLoss if the Storage has lost
-// data. Other errors come from the Storage.
+// The error matches ErrConfig if cfg cannot be used, and ErrDataLoss if the Storage has lost data.
+// Other errors come from the Storage.
 func NewRawNode(cfg *Config) (*RawNode, error) {
 	full, err := cfg.withDefaults()
 	if err != nil {
@@ -66,21 +66,21 @@ func rawNode(r *raft) *RawNode {
 // Tick advances the member's clock for elections and heartbeats. Call it at regular intervals.
 func (rn *RawNode) Tick() { rn.raft.tick() }
 
-// TickN advances the member's clock by n ticks at once, for a caller that has missed ticks, for example
-// during a pause. Call it before you pass waiting messages to Step. If a timeout expires during these
-// ticks, the member acts on it only at the next tick. Until then, a waiting message from the leader can
-// still prevent an election. If n is less than 1, TickN does nothing.
+// TickN advances the member's clock by n ticks at once, for a caller that has missed ticks, for
+// example during a pause. Call it before you pass waiting messages to Step. If a timeout expires
+// during these ticks, the member acts on it only at the next tick. Until then, a waiting message
+// from the leader can still prevent an election. If n is less than 1, TickN does nothing.
 func (rn *RawNode) TickN(n int) { rn.raft.tickN(n) }
 
-// Skip is for applications that run many Raft groups, and stop calling Tick on the idle ones. It advances
-// the member's clock by the omitted ticks, but does not advance the election and heartbeat timers. Call
-// Skip before these methods:
+// Skip is for applications that run many Raft groups, and stop calling Tick on the idle ones. It
+// advances the member's clock by the omitted ticks, but does not advance the election and heartbeat
+// timers. Call Skip before these methods:
 //   - ReadIndex, because a lease (Config.LeaseReads) may have expired during those ticks.
 //   - TransferLeader, or those ticks would later count against the transfer's time limit.
 func (rn *RawNode) Skip(ticks int) { rn.raft.skip(max(0, ticks)) }
 
-// Campaign starts an election now. On a leader, it does nothing and returns nil. The error
-// matches ErrCampaignRefused if this member may not campaign.
+// Campaign starts an election now. On a leader, it does nothing and returns nil. The error matches
+// ErrCampaignRefused if this member may not campaign.
 func (rn *RawNode) Campaign() error { return rn.raft.campaign(false) }
 
 // Propose asks the leader, which may be this member, to append data to the log. The error matches
@@ -131,9 +131,10 @@ func (rn *RawNode) ProposeIn(term uint64, data []byte) error {
 	return rn.propose(term, data)
 }
 
-// ProposeConfChange proposes a configuration change. The leader refuses it until Advance or AckApply
-// has covered all earlier changes, or if the current configuration does not allow it. The error then matches
-// ErrConfChangeRefused. A follower sends the change to the leader, and does not learn of a refusal.
+// ProposeConfChange proposes a configuration change. The leader refuses it until Advance or
+// AckApply has covered all earlier changes, or if the current configuration does not allow it. The
+// error then matches ErrConfChangeRefused. A follower sends the change to the leader, and does not
+// learn of a refusal.
 func (rn *RawNode) ProposeConfChange(cc raftpb.ConfChangeI) error {
 	return rn.raft.counters.countDropped(rn.raft.proposeConfChange(0, cc), 1)
 }
@@ -196,30 +197,33 @@ func (rn *RawNode) Ready() (rd Ready, err error) {
 
 // Advance acknowledges that the contents of all Readys returned so far are durable and applied.
 func (rn *RawNode) Advance() {
-	// Both calls acknowledge exactly what was handed out, so they cannot return ErrAck. They can only
-	// return the fatal error of a stopped member. It is safe to ignore: later calls return it, too.
+	// Both calls acknowledge exactly what was handed out, so they cannot return ErrAck. They can
+	// only return the fatal error of a stopped member. It is safe to ignore: later calls return it,
+	// too.
 	_ = rn.raft.ackAppend(rn.raft.out.mark)
 	_ = rn.raft.ackApply(rn.raft.log.applyingIndex)
 }
 
-// AckAppend acknowledges that the snapshot, entries and HardState of the Ready with this Mark, and of all
-// earlier Readys, are durable. Together with AckApply, it replaces Advance for callers that write and apply
-// in parallel. The same mark may be acknowledged twice. The error matches ErrAck if no Ready has delivered
-// the mark yet.
+// AckAppend acknowledges that the snapshot, entries and HardState of the Ready with this Mark, and
+// of all earlier Readys, are durable. Together with AckApply, it replaces Advance for callers that
+// write and apply in parallel. The same mark may be acknowledged twice. The error matches ErrAck if
+// no Ready has delivered the mark yet.
 func (rn *RawNode) AckAppend(mark uint64) error { return rn.raft.ackAppend(mark) }
 
-// NeedsAckAppend reports whether the next AckAppend would unblock any work: messages that are held back
-// until a write is durable, or entries that could then be committed or applied. If not, the caller may
-// delay AckAppend until this RawNode has other work.
+// NeedsAckAppend reports whether the next AckAppend would unblock any work: messages that are held
+// back until a write is durable, or entries that could then be committed or applied. If not, the
+// caller may delay AckAppend until this RawNode has other work.
 func (rn *RawNode) NeedsAckAppend() bool { return rn.raft.needsAckAppend() }
 
-// TakeAcks is an optimization for applications that run many Raft groups. Normally, a follower holds back
-// its acknowledgements of the leader's entries until AckAppend reports that the entries are durable, and
-// then delivers them in another Ready. TakeAcks returns these messages early, so that the caller can send
-// them right after the write, without first calling AckAppend and Ready for each group.
+// TakeAcks is an optimization for applications that run many Raft groups. Normally, a follower
+// holds back its acknowledgements of the leader's entries until AckAppend reports that the entries
+// are durable, and then delivers them in another Ready. TakeAcks returns these messages early, so
+// that the caller can send them right after the write, without first calling AckAppend and Ready
+// for each group.
 //
-// The returned messages depend only on the writes of Readys that the caller has already received. Send them
-// when all these writes are durable, and never before. No later Ready contains these messages.
+// The returned messages depend only on the writes of Readys that the caller has already received.
+// Send them when all these writes are durable, and never before. No later Ready contains these
+// messages.
 func (rn *RawNode) TakeAcks() []*raftpb.Message { return rn.raft.takeAcks() }
 
 // TakeFetches returns the reads of the Storage that this member needs, each only once. There are
@@ -248,9 +252,10 @@ func (rn *RawNode) AckApply(index uint64) error { return rn.raft.ackApply(index)
 func (rn *RawNode) ReadIndex() (id uint64, err error) { return rn.raft.readIndex() }
 
 // TransferLeader asks the leader, which may be this member, to hand over leadership to the target
-// (thesis §3.10). The leader drops proposals until the transfer ends, and then delivers a TransferResult in
-// a Ready. TransferLeader returns an error that matches ErrTransferFailed when the target cannot lead or no
-// leader is known. If the target is the leader itself, a transfer that has begun is cancelled.
+// (thesis §3.10). The leader drops proposals until the transfer ends, and then delivers a
+// TransferResult in a Ready. TransferLeader returns an error that matches ErrTransferFailed when
+// the target cannot lead or no leader is known. If the target is the leader itself, a transfer that
+// has begun is cancelled.
 func (rn *RawNode) TransferLeader(target uint64) error {
 	if target == None {
 		return &TransferError{Target: target, Reason: "no member has this id"}
@@ -266,9 +271,9 @@ func (rn *RawNode) ForgetLeader() error { return rn.raft.forgetLeader() }
 // ReportUnreachable reports that messages to a member may have been lost.
 func (rn *RawNode) ReportUnreachable(id uint64) { rn.raft.reportUnreachable(id) }
 
-// ReportSnapshot reports how the transfer of a snapshot to a member ended. Call it once for each MsgSnap in
-// Ready.Messages. Until then, the leader sends no entries to that member, unless the member itself
-// acknowledges the snapshot.
+// ReportSnapshot reports how the transfer of a snapshot to a member ended. Call it once for each
+// MsgSnap in Ready.Messages. Until then, the leader sends no entries to that member, unless the
+// member itself acknowledges the snapshot.
 func (rn *RawNode) ReportSnapshot(id uint64, status SnapshotStatus) {
 	rn.raft.reportSnapshot(id, status)
 	if o := rn.raft.observer; o != nil {
@@ -276,21 +281,21 @@ func (rn *RawNode) ReportSnapshot(id uint64, status SnapshotStatus) {
 	}
 }
 
-// ReleaseMemory frees the memory that this member has preallocated for future messages. Call it if you stop
-// calling Tick on an idle Raft group. Otherwise it is not needed, because Tick frees this memory
-// periodically.
+// ReleaseMemory frees the memory that this member has preallocated for future messages. Call it if
+// you stop calling Tick on an idle Raft group. Otherwise it is not needed, because Tick frees this
+// memory periodically.
 func (rn *RawNode) ReleaseMemory() { rn.raft.freeSpareMemory() }
 
 // Status returns a copy of this member's state.
 func (rn *RawNode) Status() Status { return rn.raft.status() }
 
-// BasicStatus returns the scalar fields of Status, such as the role, term and commit index. It allocates no
-// memory.
+// BasicStatus returns the scalar fields of Status, such as the role, term and commit index. It
+// allocates no memory.
 func (rn *RawNode) BasicStatus() BasicStatus { return rn.raft.basicStatus() }
 
 // WithProgress calls visit with the replication progress of each member, the leader included, by
-// ascending id. It does nothing if this member does not lead. It allocates no memory. visit must not
-// change this member.
+// ascending id. It does nothing if this member does not lead. It allocates no memory. visit must
+// not change this member.
 func (rn *RawNode) WithProgress(visit func(PeerStatus)) { rn.raft.withProgress(visit) }
 
 // Term returns the term of the entry at index. The entry need not be durable yet. The error is
@@ -303,8 +308,9 @@ func (rn *RawNode) Term(index uint64) (term uint64, err error) {
 	return rn.raft.log.term(index)
 }
 
-// CheckInvariants checks the whole state of this member, and returns an error for the first violated
-// invariant. Tests and simulators can call it after every step. The cost grows with the size of the state.
+// CheckInvariants checks the whole state of this member, and returns an error for the first
+// violated invariant. Tests and simulators can call it after every step. The cost grows with the
+// size of the state.
 func (rn *RawNode) CheckInvariants() error { return rn.raft.checkInvariants() }
 
 // A Node needs the following methods besides the exported ones.

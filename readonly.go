@@ -28,8 +28,9 @@ type reads struct {
 	// round is the number of this term's last heartbeat round. confirmed is the number of the last
 	// round that a quorum has answered.
 	round, confirmed uint64
-	// With LeaseReads, roundStarts holds the start of each heartbeat round that is not confirmed yet.
-	// leaseStart is the tick at which the last confirmed round began. It is valid if leased is set.
+	// With LeaseReads, roundStarts holds the start of each heartbeat round that is not confirmed
+	// yet. leaseStart is the tick at which the last confirmed round began. It is valid if leased is
+	// set.
 	roundStarts []roundStart
 	leaseStart  uint64
 	leased      bool
@@ -84,8 +85,9 @@ func (rd *reads) confirmedRound() uint64 {
 	return rd.confirmed
 }
 
-// read is one pending read. For a read of this member, only id is set. For a read of another member,
-// the other fields are set: that member's id, and the key and epoch that the answer must repeat.
+// read is one pending read. For a read of this member, only id is set. For a read of another
+// member, the other fields are set: that member's id, and the key and epoch that the answer must
+// repeat.
 type read struct {
 	id    uint64
 	from  uint64
@@ -222,8 +224,8 @@ func (r *raft) flushReads() {
 	}
 }
 
-// answerConfirmed answers the reads that need no round, and returns the others. It does not change the
-// array of the batch, which a clone of this member may share.
+// answerConfirmed answers the reads that need no round, and returns the others. It does not change
+// the array of the batch, which a clone of this member may share.
 func (r *raft) answerConfirmed(batch readRound) (others []read) {
 	if !slices.ContainsFunc(batch.reads, func(x read) bool { return x.confirmed }) {
 		return batch.reads
@@ -365,8 +367,8 @@ const maxReadKeys = 8
 // never is a tick in the infinite future.
 const never = ^uint64(0)
 
-// askLeader sends the leader one MsgReadIndex, with a new key, for all the given reads. holds means that this
-// member accepts an uncommitted index.
+// askLeader sends the leader one MsgReadIndex, with a new key, for all the given reads. holds means
+// that this member accepts an uncommitted index.
 func (r *raft) askLeader(holds bool, all ...askedReads) {
 	if !r.reads.incarnationRaised {
 		// Keys contain the incarnation, so that they differ from those before a restart. The

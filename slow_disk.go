@@ -12,25 +12,26 @@ import (
 // messages make no timeout longer. See docs/core/storage.md, "Slow disks".
 //
 // A write of a term or vote is slow once it has taken half of ElectionTick.
-//   - During a slow write, a member does not campaign by its timer, and grants no pre-vote. A quorum
-//     of faster members elects without it.
+//   - During a slow write, a member does not campaign by its timer, and grants no pre-vote. A
+//     quorum of faster members elects without it.
 //   - While its vote for another member waits for the disk, it grants no pre-vote, which would
 //     overtake the vote.
-//   - If it knows no leader when a slow write ends, it restarts its timer. The shortest timeout doubles
-//     with each such write, up to slowFactor times the time of the write.
+//   - If it knows no leader when a slow write ends, it restarts its timer. The shortest timeout
+//     doubles with each such write, up to slowFactor times the time of the write.
 //   - It returns to the usual timeout when it learns of a leader, or stores a term or vote fast.
 //   - A candidate that has timed out and asks for pre-votes still counts the votes of its term.
 //
 // A leader with a stalled disk still sends heartbeats, so no other member would replace it. With
-// check-quorum, it steps down if the others commit without it, and an entry has waited too long for its
-// own disk: an election timeout, and slowFactor times as long as a commit takes.
+// check-quorum, it steps down if the others commit without it, and an entry has waited too long for
+// its own disk: an election timeout, and slowFactor times as long as a commit takes.
 
 const (
 	// slowFactor is the number of slow writes that a member waits for. An election takes two writes
 	// in a row, and each of them may have to wait for an earlier one.
 	slowFactor = 4
-	// maxStalledChecks is the number of quorum checks after which a leader's disk counts as stalled,
-	// however slow the others are. A commit may wait for this very disk, for example for a snapshot.
+	// maxStalledChecks is the number of quorum checks after which a leader's disk counts as
+	// stalled, however slow the others are. A commit may wait for this very disk, for example for a
+	// snapshot.
 	maxStalledChecks = 64
 	// maxSlowVotes limits raft.slowVotes, so that no shift overflows.
 	maxSlowVotes = 30
@@ -66,8 +67,8 @@ func (r *raft) campaignOnTimeout() error {
 }
 
 // withholdsPreVote reports whether the last election still waits for this member's disk. A pre-vote
-// waits for no write, so it would overtake the vote and end that election. A quorum of other members
-// can still begin the next one.
+// waits for no write, so it would overtake the vote and end that election. A quorum of other
+// members can still begin the next one.
 //
 // A held vote counts at once, because a caller that waits for its disk may pass no ticks meanwhile.
 func (r *raft) withholdsPreVote() bool {
@@ -100,8 +101,8 @@ func (r *raft) endStretch() {
 	}
 }
 
-// lateVote counts a vote for a candidate that has timed out, and asks for pre-votes again. Its term,
-// vote and log are unchanged, so it can still win as if its timeout had been longer.
+// lateVote counts a vote for a candidate that has timed out, and asks for pre-votes again. Its
+// term, vote and log are unchanged, so it can still win as if its timeout had been longer.
 // docs/develop/proofs.md, "Late votes", has the proof.
 func (r *raft) lateVote(from uint64) {
 	election := tally{votes: r.tally.ofTerm}
@@ -112,12 +113,13 @@ func (r *raft) lateVote(from uint64) {
 	}
 }
 
-// pace lets a leader compare its disk with those of a quorum. It times one entry after another, from
-// the append to the commit.
+// pace lets a leader compare its disk with those of a quorum. It times one entry after another,
+// from the append to the commit.
 type pace struct {
 	// index is the entry that is being timed. It may be the next one that is appended.
 	index uint64
-	// waited is the number of ticks since that entry was appended. The entry before took `took` ticks.
+	// waited is the number of ticks since that entry was appended. The entry before took `took`
+	// ticks.
 	waited, took int
 	// stalledChecks counts the quorum checks at which leadership.lastAtQuorumCheck was not durable.
 	stalledChecks int

@@ -94,8 +94,8 @@ func (r *raft) endCampaignStall() {
 	}
 }
 
-// replayProgressed ends the stall of a member that must apply more entries before it campaigns. It keeps a
-// stall that applying cannot end: committed entries are missing, or a vote is not durable.
+// replayProgressed ends the stall of a member that must apply more entries before it campaigns. It
+// keeps a stall that applying cannot end: committed entries are missing, or a vote is not durable.
 func (r *raft) replayProgressed() {
 	if r.log.last() >= r.catchUp && r.state != StateCandidate {
 		r.endCampaignStall()

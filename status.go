@@ -46,25 +46,26 @@ type BasicStatus struct {
 	// FirstIndex is the first index that was not compacted, as far as this member knows. LastIndex
 	// is the last one, which need not be durable. If the log is empty, LastIndex is FirstIndex-1.
 	FirstIndex, LastIndex uint64
-	// Durable is the last log index that the application has reported as stored, with Advance or AckAppend.
-	// It decreases if a leader overwrites conflicting entries.
+	// Durable is the last log index that the application has reported as stored, with Advance or
+	// AckAppend. It decreases if a leader overwrites conflicting entries.
 	Durable uint64
 	// LeadTransferee is the member to which this leader is transferring leadership, or None.
 	LeadTransferee uint64
 	// ConfigVersion is a local counter that increases whenever this member installs a membership
-	// configuration. It starts over at each restart. Use it to detect changes cheaply: while it stays the
-	// same, so does Status.Config.
+	// configuration. It starts over at each restart. Use it to detect changes cheaply: while it
+	// stays the same, so does Status.Config.
 	ConfigVersion uint64
-	// ConfigSettled tells when it is safe to shut down removed members. It is true if this member is the
-	// leader, and a majority of the current configuration has durably recorded that this configuration is
-	// committed. It is false in a joint configuration, and becomes false when this leader accepts another
-	// membership change.
+	// ConfigSettled tells when it is safe to shut down removed members. It is true if this member
+	// is the leader, and a majority of the current configuration has durably recorded that this
+	// configuration is committed. It is false in a joint configuration, and becomes false when this
+	// leader accepts another membership change.
 	ConfigSettled bool
-	// PendingConfIndex is, on a leader, the highest index that may hold a configuration change. Until
-	// that index is applied, the configuration may be out of date, and the leader accepts no change.
+	// PendingConfIndex is, on a leader, the highest index that may hold a configuration change.
+	// Until that index is applied, the configuration may be out of date, and the leader accepts no
+	// change.
 	PendingConfIndex uint64
-	// Lease is true if this member is the leader and holds a valid lease, so that it can serve a read
-	// without contacting a quorum (see Config.LeaseReads).
+	// Lease is true if this member is the leader and holds a valid lease, so that it can serve a
+	// read without contacting a quorum (see Config.LeaseReads).
 	Lease bool
 }
 
@@ -75,22 +76,23 @@ type Status struct {
 	Config *raftpb.ConfState
 	// Progress describes all members, by ascending id. It is nil if this member does not lead.
 	Progress []PeerStatus
-	// CannotCampaign is the reason why this voter is not allowed to start an election. It is set only after
-	// more than five election timeouts without contact with a leader, and is empty otherwise.
+	// CannotCampaign is the reason why this voter is not allowed to start an election. It is set
+	// only after more than five election timeouts without contact with a leader, and is empty
+	// otherwise.
 	CannotCampaign string
-	// RefusesLeader is set if this member has kept rejecting a leader's appends, heartbeats or snapshots
-	// with an error for five election timeouts. It holds the most recent error, and is cleared three
-	// election timeouts after the last one.
+	// RefusesLeader is set if this member has kept rejecting a leader's appends, heartbeats or
+	// snapshots with an error for five election timeouts. It holds the most recent error, and is
+	// cleared three election timeouts after the last one.
 	RefusesLeader string
 
-	// LeaderSilence is the number of ticks since this member last got an append, heartbeat or snapshot
-	// from a leader, or was the leader itself. Before that, it counts from the start. It is 0 on a
-	// leader.
+	// LeaderSilence is the number of ticks since this member last got an append, heartbeat or
+	// snapshot from a leader, or was the leader itself. Before that, it counts from the start. It
+	// is 0 on a leader.
 	LeaderSilence uint64
-	// PeerSilence gives, for the id of each other member, the number of ticks since its last response
-	// to this leader. A live member responds to each heartbeat. Before its first response, the count
-	// begins when this leader was elected or added the member, so also check that PeerStatus.Match is
-	// above 0. PeerSilence is nil if this member does not lead.
+	// PeerSilence gives, for the id of each other member, the number of ticks since its last
+	// response to this leader. A live member responds to each heartbeat. Before its first response,
+	// the count begins when this leader was elected or added the member, so also check that
+	// PeerStatus.Match is above 0. PeerSilence is nil if this member does not lead.
 	PeerSilence map[uint64]uint64
 	// Counters says what has happened since this member started.
 	Counters Counters
@@ -108,13 +110,14 @@ type PeerStatus struct {
 	State progress.State
 	// RecentActive is true if the leader heard from the member since the last quorum check.
 	RecentActive bool
-	// Inflight is the number of unacknowledged appends, and InflightBytes the bytes of their entries.
+	// Inflight is the number of unacknowledged appends, and InflightBytes the bytes of their
+	// entries.
 	Inflight      int
 	InflightBytes uint64
 	// PendingSnapshot is the index of the snapshot that is being sent, or 0.
 	PendingSnapshot uint64
-	// Epoch is a number that this leader assigns to the member. It changes if the member is removed and
-	// added again, so that the leader can ignore responses from before the removal.
+	// Epoch is a number that this leader assigns to the member. It changes if the member is removed
+	// and added again, so that the leader can ignore responses from before the removal.
 	Epoch uint64
 }
 

@@ -17,8 +17,8 @@ type transfer struct {
 	// timeoutNowSent is set if this leader has sent MsgTimeoutNow in this term. The target of that
 	// message may campaign at any later time, even if the transfer has failed.
 	timeoutNowSent bool
-	// awaitedTarget is the target of a transfer during which this leader stepped down. It is None again
-	// when the next leader is known.
+	// awaitedTarget is the target of a transfer during which this leader stepped down. It is None
+	// again when the next leader is known.
 	awaitedTarget uint64
 	results       batch[TransferResult]
 }

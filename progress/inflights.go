@@ -2,9 +2,9 @@ package progress
 
 import "slices"
 
-// Inflights is the flow-control window for one follower: the appends that were sent to it and are not
-// acknowledged yet, oldest first. [Limits] bounds their number and total size. The window keeps its buffer
-// until [Inflights.Rest] frees it.
+// Inflights is the flow-control window for one follower: the appends that were sent to it and are
+// not acknowledged yet, oldest first. [Limits] bounds their number and total size. The window keeps
+// its buffer until [Inflights.Rest] frees it.
 type Inflights struct {
 	// w is nil until an append is added. The method Rest resets w to nil if the window is empty.
 	w *window
@@ -22,8 +22,8 @@ type inflight struct {
 	bytes uint64
 }
 
-// Limits bounds the unacknowledged appends to one follower (see [Inflights]): their number, and the total
-// size of their entries in bytes.
+// Limits bounds the unacknowledged appends to one follower (see [Inflights]): their number, and the
+// total size of their entries in bytes.
 type Limits struct {
 	Msgs  int
 	Bytes uint64
@@ -45,7 +45,8 @@ func (in *Inflights) Bytes() uint64 {
 	return in.w.bytes
 }
 
-// Full reports whether the unacknowledged appends have reached the limit on their number or on their size.
+// Full reports whether the unacknowledged appends have reached the limit on their number or on
+// their size.
 func (in *Inflights) Full(lim Limits) bool {
 	n := in.Count()
 	return n >= lim.Msgs || (n > 0 && in.w.bytes >= lim.Bytes)
@@ -117,8 +118,8 @@ func (in Inflights) clone() Inflights {
 	return Inflights{w: &w}
 }
 
-// Sound is a consistency check. It verifies that the last indexes of the in-flight appends ascend and lie
-// strictly between match and next, and that their sizes add up to Bytes.
+// Sound is a consistency check. It verifies that the last indexes of the in-flight appends ascend
+// and lie strictly between match and next, and that their sizes add up to Bytes.
 func (in *Inflights) Sound(match, next uint64) bool {
 	var sum uint64
 	for i := range in.Count() {

@@ -7,8 +7,8 @@ import (
 	"github.com/raft/raft/internal/quorum"
 )
 
-// Table is the leader's view of all members, by ascending id. Pointers into it are valid until
-// the next call of Configure.
+// Table is the leader's view of all members, by ascending id. Pointers into it are valid until the
+// next call of Configure.
 type Table []Progress
 
 // Get returns the progress of a member, or nil.
@@ -21,8 +21,8 @@ func (t Table) Get(id uint64) *Progress {
 	return nil
 }
 
-// Configure returns the table to use after a membership change, with one Progress for each member of
-// cfg. Members that are already in t keep their progress. New members start in state Probe, with
+// Configure returns the table to use after a membership change, with one Progress for each member
+// of cfg. Members that are already in t keep their progress. New members start in state Probe, with
 // Progress.Next and Progress.Epoch set from the arguments.
 func (t Table) Configure(cfg confchange.Config, next, epoch uint64) Table {
 	members := cfg.Members()

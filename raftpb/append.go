@@ -6,8 +6,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Each field of an encoded Entry begins with one of these tags. A tag holds the number of the
-// field and, in the last three bits, the kind of the value: 0 for a varint, 2 for bytes.
+// Each field of an encoded Entry begins with one of these tags. A tag holds the number of the field
+// and, in the last three bits, the kind of the value: 0 for a varint, 2 for bytes.
 const (
 	tagEntryType  = 1 << 3
 	tagEntryTerm  = 2 << 3
@@ -16,8 +16,8 @@ const (
 )
 
 // AppendEntry appends the encoding of e to b, and returns the longer slice. It appends EntrySize
-// bytes, the same bytes as proto.MarshalOptions.MarshalAppend. It avoids protobuf reflection, except for
-// unknown fields written by newer versions.
+// bytes, the same bytes as proto.MarshalOptions.MarshalAppend. It avoids protobuf reflection,
+// except for unknown fields written by newer versions.
 func AppendEntry(b []byte, e *Entry) []byte {
 	if e == nil {
 		return b
@@ -62,8 +62,9 @@ const (
 )
 
 // AppendMessage appends the encoding of m to b, and returns the longer slice. It appends
-// MessageSize bytes, the same bytes as proto.MarshalOptions.MarshalAppend. It avoids protobuf reflection,
-// except for snapshots and for unknown fields written by newer versions. Only those can cause an error.
+// MessageSize bytes, the same bytes as proto.MarshalOptions.MarshalAppend. It avoids protobuf
+// reflection, except for snapshots and for unknown fields written by newer versions. Only those can
+// cause an error.
 func AppendMessage(b []byte, m *Message) ([]byte, error) {
 	if m.Snapshot != nil || m.unknownFields != nil {
 		return proto.MarshalOptions{}.MarshalAppend(b, m)

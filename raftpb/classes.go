@@ -11,8 +11,8 @@ func IsLocalMsg(t MessageType) bool {
 	}
 }
 
-// IsResponseMsg reports whether messages of type t are responses, such as MsgAppResp.
-// For an unknown type, the result is false.
+// IsResponseMsg reports whether messages of type t are responses, such as MsgAppResp. For an
+// unknown type, the result is false.
 func IsResponseMsg(t MessageType) bool {
 	switch t {
 	case MsgAppResp, MsgVoteResp, MsgHeartbeatResp, MsgReadIndexResp, MsgPreVoteResp, MsgTimeoutNowRefused:

@@ -38,8 +38,8 @@ func (c *ConfChangeV2) LeavesJoint() bool {
 	return len(c.GetChanges()) == 0 && c.GetTransition() == ConfChangeTransitionAuto
 }
 
-// DecodeConfChange decodes the change in a committed entry. It returns an error if the entry
-// has another type or its data is malformed.
+// DecodeConfChange decodes the change in a committed entry. It returns an error if the entry has
+// another type or its data is malformed.
 func DecodeConfChange(e *Entry) (ConfChangeI, error) {
 	var cc ConfChangeI
 	switch e.GetType() {

@@ -63,8 +63,8 @@ func DescribeEntry(e *Entry) string {
 	}
 }
 
-// DescribeSnapshot describes a snapshot by term, index, configuration and data:
-// `2/10 voters:[1 2 3] data:"state"`.
+// DescribeSnapshot describes a snapshot by term, index, configuration and data: `2/10 voters:[1 2
+// 3] data:"state"`.
 func DescribeSnapshot(s *Snapshot) string {
 	meta := s.GetMetadata()
 	return position(meta.GetTerm(), meta.GetIndex()) + " " + DescribeConfState(meta.GetConfState()) + dataIfSet(" data:", s.GetData())
@@ -77,8 +77,8 @@ func DescribeHardState(hs *HardState) string {
 		numberIfSet(" catch-up:", hs.GetCatchUp())
 }
 
-// DescribeConfState describes a configuration:
-// "voters:[1 2 4] outgoing:[1 2 3] learners:[5] next:[3] auto-leave".
+// DescribeConfState describes a configuration: "voters:[1 2 4] outgoing:[1 2 3] learners:[5]
+// next:[3] auto-leave".
 func DescribeConfState(cs *ConfState) string {
 	return "voters:" + list(cs.GetVoters(), " ", decimal) +
 		idsIfSet(" outgoing:", cs.GetVotersOutgoing()) +
@@ -87,9 +87,8 @@ func DescribeConfState(cs *ConfState) string {
 		flagIfSet(" auto-leave", cs.GetAutoLeave())
 }
 
-// DescribeConfChange describes a configuration change:
-// "[+4 -3 +learner:5 update:2]", "joint [+4]", "joint-explicit [+4 -3]" or
-// "leave-joint", followed by its context, if any.
+// DescribeConfChange describes a configuration change: "[+4 -3 +learner:5 update:2]", "joint [+4]",
+// "joint-explicit [+4 -3]" or "leave-joint", followed by its context, if any.
 func DescribeConfChange(cc ConfChangeI) string {
 	v2 := cc.AsV2()
 	text := list(v2.GetChanges(), " ", describeSingle)
@@ -156,7 +155,8 @@ func positions(m *Message) (text string) {
 	return text + numberIfSet(" commit:", m.GetCommit())
 }
 
-// list returns a text such as "[a b c]". A long list is cut, and the number of missing items is added.
+// list returns a text such as "[a b c]". A long list is cut, and the number of missing items is
+// added.
 func list[T any](items []T, sep string, describe func(T) string) string {
 	texts := make([]string, 0, maxDescribedItems)
 	for _, item := range items[:min(len(items), maxDescribedItems)] {

@@ -1,19 +1,19 @@
-// Package raftpb holds the messages that members exchange and the records they make durable.
-// Their encoding and meaning are the same as in etcd's raft. So members of both libraries can form
-// one cluster, and each library can read the data that the other has stored.
+// Package raftpb holds the messages that members exchange and the records they make durable. Their
+// encoding and meaning are the same as in etcd's raft. So members of both libraries can form one
+// cluster, and each library can read the data that the other has stored.
 //
 // # Ownership
 //
 // When the application has passed a message to the library, or the library to the application,
 // neither side may change the message any more, nor the entries, data and snapshots that it points
-// to. The same entry may be part of several messages, and of the sender's log. To change
-// something, copy it first.
+// to. The same entry may be part of several messages, and of the sender's log. To change something,
+// copy it first.
 //
 // # Fields by message type
 //
 // Every message has type, from and to, and the sender's term, unless the table says otherwise. All
-// other fields are zero, and the receiver ignores them. Local messages are never sent over the network. A
-// permit is the leader's permission for a follower to commit entries on its own: see
+// other fields are zero, and the receiver ignores them. Local messages are never sent over the
+// network. A permit is the leader's permission for a follower to commit entries on its own: see
 // raft.Config.FollowerCommit.
 //
 //	type                fields, and what they mean
@@ -66,9 +66,10 @@
 //	MsgForgetLeader     local; none
 //	MsgTimeoutNowRefused  epoch
 //
-// etcd's raft does not know epoch, no_ack, follower_commit, MsgTimeoutNowRefused, the reject of MsgReadIndexResp,
-// and the committed change in votes. It does not send them, and it responds to every append, even one
-// with no_ack. The field "vote" is only for messages that this library does not use.
+// etcd's raft does not know epoch, no_ack, follower_commit, MsgTimeoutNowRefused, the reject of
+// MsgReadIndexResp, and the committed change in votes. It does not send them, and it responds to
+// every append, even one with no_ack. The field "vote" is only for messages that this library does
+// not use.
 package raftpb
 
 //go:generate env GOWORK=off go -C ../tools run ./genproto raftpb/raft.proto

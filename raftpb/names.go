@@ -1,6 +1,7 @@
 package raftpb
 
-// These are short names for the generated enum constants, such as EntryNormal for EntryType_EntryNormal.
+// These are short names for the generated enum constants, such as EntryNormal for
+// EntryType_EntryNormal.
 const (
 	EntryNormal       = EntryType_EntryNormal
 	EntryConfChange   = EntryType_EntryConfChange

@@ -7,8 +7,8 @@ import (
 )
 
 // EntrySize returns the encoded size of e in bytes, the same as proto.Size. All limits for entries
-// use this size. EntrySize allocates no memory. It uses reflection only for unknown fields written by newer
-// versions.
+// use this size. EntrySize allocates no memory. It uses reflection only for unknown fields written
+// by newer versions.
 func EntrySize(e *Entry) int {
 	if e == nil {
 		return 0
@@ -42,8 +42,8 @@ func EntriesSize(entries []*Entry) int {
 	return size
 }
 
-// MessageSize returns the encoded size of m in bytes, the same as proto.Size. It uses
-// reflection only for snapshots and for unknown fields written by newer versions.
+// MessageSize returns the encoded size of m in bytes, the same as proto.Size. It uses reflection
+// only for snapshots and for unknown fields written by newer versions.
 func MessageSize(m *Message) int {
 	if m.Snapshot != nil || m.unknownFields != nil {
 		return proto.Size(m)

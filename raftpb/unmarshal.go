@@ -10,9 +10,9 @@ import (
 )
 
 // UnmarshalMessage decodes b into m, which must be empty. The result is the same as that of
-// proto.Unmarshal, but it avoids protobuf reflection, except for snapshots and for unknown fields written
-// by newer versions. m shares no memory with b: the data of all small entries is copied into one new slice,
-// and each larger entry gets its own.
+// proto.Unmarshal, but it avoids protobuf reflection, except for snapshots and for unknown fields
+// written by newer versions. m shares no memory with b: the data of all small entries is copied
+// into one new slice, and each larger entry gets its own.
 func UnmarshalMessage(b []byte, m *Message) error {
 	var own []byte
 	var slab []Entry
@@ -90,11 +90,13 @@ func (m *Message) setNumber(tag, v uint64) bool {
 	return true
 }
 
-// An entry is small if its field has less than smallEntry bytes. From there on, an allocation costs little
-// beside the copy, and lets a state machine keep the data without holding those of other entries.
+// An entry is small if its field has less than smallEntry bytes. From there on, an allocation costs
+// little beside the copy, and lets a state machine keep the data without holding those of other
+// entries.
 const smallEntry = 256
 
-// entriesIn returns the number of entries in b, and the total size of the small ones. Both are 0 if b is damaged.
+// entriesIn returns the number of entries in b, and the total size of the small ones. Both are 0 if
+// b is damaged.
 func entriesIn(b []byte) (count, size int) {
 	for len(b) > 0 {
 		n := entryField(b)
@@ -122,9 +124,9 @@ func entryField(b []byte) int {
 	return 1 + n + int(length)
 }
 
-// UnmarshalEntry decodes b into e, which must be empty. The result is the same as that of proto.Unmarshal,
-// but it avoids protobuf reflection, except for unknown fields written by newer versions. e.Data points
-// into b, so do not modify b afterwards.
+// UnmarshalEntry decodes b into e, which must be empty. The result is the same as that of
+// proto.Unmarshal, but it avoids protobuf reflection, except for unknown fields written by newer
+// versions. e.Data points into b, so do not modify b afterwards.
 func UnmarshalEntry(b []byte, e *Entry) error {
 	for rest := b; len(rest) > 0; {
 		tag := rest[0]

@@ -78,8 +78,8 @@ func (c Config) Missing(changes []*raftpb.ConfChangeV2) int {
 		return -1
 	}
 	// The result differs from c. That does not prove that c lacks a change, because the loop above
-	// skips changes that are illegal the second time. So check each member: its role in c must be the
-	// one that its last change gave it.
+	// skips changes that are illegal the second time. So check each member: its role in c must be
+	// the one that its last change gave it.
 	judged := map[uint64]bool{}
 	for i := last; i >= 0; i-- {
 		for _, part := range slices.Backward(changes[i].GetChanges()) {
@@ -160,7 +160,8 @@ func (c Config) apply(changes []*raftpb.ConfChangeSingle) (Config, error) {
 	for _, ch := range changes {
 		id := ch.GetNodeId()
 		if id == 0 {
-			// An application cancels a single change by setting its node id to 0, as in etcd's raft.
+			// An application cancels a single change by setting its node id to 0, as in etcd's
+			// raft.
 			continue
 		}
 		switch ch.GetType() {
@@ -200,7 +201,8 @@ func (c Config) addLearner(id uint64) Config {
 	return c
 }
 
-// withLearnersNext returns c with LearnersNext set to ids. If c is not joint, it returns c unchanged.
+// withLearnersNext returns c with LearnersNext set to ids. If c is not joint, it returns c
+// unchanged.
 func (c Config) withLearnersNext(ids []uint64) Config {
 	if c.Outgoing != nil {
 		out := *c.Outgoing

@@ -1,5 +1,5 @@
-// Package corehooks lets other packages of this library do things to a raft.RawNode for which the core's API has
-// no method. The core's hooks.go implements them.
+// Package corehooks lets other packages of this library do things to a raft.RawNode for which the
+// core's API has no method. The core's hooks.go implements them.
 package corehooks
 
 import "github.com/raft/raft/raftpb"
@@ -11,28 +11,36 @@ var Of func(node any) Hooks
 type Hooks interface {
 	// SetApplyLimit changes Config.MaxCommittedSizePerReady.
 	SetApplyLimit(bytes uint64)
-	// FetchAppends turns on one part of Config.BackgroundFetch: TakeFetches returns the reads of entries
-	// for followers. Snapshots and entries to apply are still read at once, and elections do not change.
+	// FetchAppends turns on one part of Config.BackgroundFetch: TakeFetches returns the reads of
+	// entries for followers. Snapshots and entries to apply are still read at once, and elections
+	// do not change.
 	FetchAppends()
 	// StepDown makes a leader a follower, as if it had lost its quorum.
 	StepDown()
-	// Withdraw makes a pre-candidate a follower, unless it may still get late votes. Its election timer runs on.
+	// Withdraw makes a pre-candidate a follower, unless it may still get late votes. Its election
+	// timer runs on.
 	Withdraw()
-	// CommitKnown raises the commit index of a leader to an index that was committed before its election.
+	// CommitKnown raises the commit index of a leader to an index that was committed before its
+	// election.
 	CommitKnown(index uint64)
 	// ExcuseDisk lets a leader pass its next quorum check, however slow its disk is.
 	ExcuseDisk()
-	// ExcuseApply says that the state machine has made progress. If a voter must wait for it before it campaigns, the
-	// wait so far is not reported as a stall. Elections do not change.
+	// ExcuseApply says that the state machine has made progress. If a voter must wait for it before
+	// it campaigns, the wait so far is not reported as a stall. Elections do not change.
 	ExcuseApply()
-	// Resume gives a node that has neither a log nor a term this state. The caller must store it before any later one.
+	// Resume gives a node that has neither a log nor a term this state. The caller must store it
+	// before any later one.
 	Resume(hs *raftpb.HardState)
-	// ProlongTransfer lets the running leadership transfer take this many ticks more than an election timeout.
+	// ProlongTransfer lets the running leadership transfer take this many ticks more than an
+	// election timeout.
 	ProlongTransfer(ticks uint64)
-	// MayChangeAfter reports whether the log may hold a configuration change after an index, committed or not.
+	// MayChangeAfter reports whether the log may hold a configuration change after an index,
+	// committed or not.
 	MayChangeAfter(index uint64) bool
-	// PermitAll lets a leader send a follower permits for its whole log, as if that follower had proposed the last entry.
+	// PermitAll lets a leader send a follower permits for its whole log, as if that follower had
+	// proposed the last entry.
 	PermitAll(follower uint64)
-	// UseFormerRules makes a new node behave as the versions did that wrote recordings of formats 1 and 2.
+	// UseFormerRules makes a new node behave as the versions did that wrote recordings of formats 1
+	// and 2.
 	UseFormerRules()
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// A Carrier brings an Observer into the core, as the handler of Config.Logger. So Config needs no field
-// for tests, and a program may still copy it, or wrap its Storage and Rand.
+// A Carrier brings an Observer into the core, as the handler of Config.Logger. So Config needs no
+// field for tests, and a program may still copy it, or wrap its Storage and Rand.
 type Carrier struct {
 	slog.Handler
 	// Observe is called at each start of a member.
@@ -38,8 +38,8 @@ type Ready struct {
 	Leads bool
 }
 
-// An Observer sees what passes between one member and its caller. It must change none of it. Except for
-// AckQueued, the member calls one method at a time, and the method may read the Storage.
+// An Observer sees what passes between one member and its caller. It must change none of it. Except
+// for AckQueued, the member calls one method at a time, and the method may read the Storage.
 type Observer interface {
 	// Resumed gives the applied index at which the member continues.
 	Resumed(applied uint64)
@@ -51,13 +51,16 @@ type Observer interface {
 	Proposed(data []byte)
 	// Stepped follows a call of Step.
 	Stepped(m *raftpb.Message, err error)
-	// Offered is called before the caller can see a Ready. A Node may replace its offer by one with more work.
+	// Offered is called before the caller can see a Ready. A Node may replace its offer by one with
+	// more work.
 	Offered(Ready)
-	// Taken says that the caller has received the last offer. The caller of a Node may be working on it already.
+	// Taken says that the caller has received the last offer. The caller of a Node may be working
+	// on it already.
 	Taken()
 	// AcksTaken gives the result of TakeAcks.
 	AcksTaken([]*raftpb.Message)
-	// AckQueued is called by the goroutine that calls Node.AckAppend. For Node.Advance, mark is AllTaken.
+	// AckQueued is called by the goroutine that calls Node.AckAppend. For Node.Advance, mark is
+	// AllTaken.
 	AckQueued(mark uint64)
 	// AppendAcked is called before the member acts on a valid AckAppend or Advance.
 	AppendAcked(mark uint64)
