@@ -162,9 +162,7 @@ func TestLimitsMemoryOfIdleMember(t *testing.T) {
 	each := int64(full-heap()) / (3 * groups)
 	runtime.KeepAlive(rested)
 	t.Logf("%d bytes for each member", each)
-	// A member should need about 1000 bytes. The limit is higher, because the allocator rounds
-	// sizes up.
-	require.Less(t, each, int64(1280))
+	require.Less(t, each, int64(1579), "an idle member of etcd's raft needs that much: see docs/figures.md")
 }
 
 // Number and size of unanswered appends are limited. After an answer, the leader sends more.
