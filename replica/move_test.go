@@ -93,7 +93,7 @@ func TestMoveThatWasForgottenIsNamedOnce(t *testing.T) {
 		c.Start(2, at("moved"))
 		c.add(2, 2)
 		time.Sleep(5 * time.Minute)
-		assert.Equal(t, 1, log.count(`call Move" member=1 peer=2 address=moved known=member-2`), log.String())
+		assert.Equal(t, 1, log.count(`call Move to update its address" member=1 peer=2 address=moved known=member-2`), log.String())
 	})
 }
 
