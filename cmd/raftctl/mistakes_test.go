@@ -1,9 +1,12 @@
 package main
 
 import (
+	"crypto/tls"
 	"encoding/json"
 	"io"
+	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"runtime"
 	"strings"
@@ -16,6 +19,7 @@ import (
 
 	"github.com/raft/raft/internal/cli"
 	"github.com/raft/raft/replica/admin"
+	"github.com/raft/raft/replica/certs"
 )
 
 // A download that has failed leaves an error in JSON, which many machines would read as an empty state.
@@ -124,4 +128,45 @@ func TestRemoveAsksOnlyOnATerminal(t *testing.T) {
 		require.Equal(t, tt.removes, removed.Load())
 		require.Equal(t, tt.removes, status == 0)
 	}
+}
+
+// The other servers make the same requests fail in the same ways.
+func TestOnlyARaftPortIsNamedAsOne(t *testing.T) {
+	t.Chdir(t.TempDir())
+	u := user{t: t}
+	u.expect(0, "certs issue 127.0.0.1")
+	mutual := must(certs.Load("certs/members"))
+
+	l := listen()
+	cfg := config(2, l, map[uint64]string{2: l.Addr().String()})
+	cfg.Plaintext, cfg.TLS = false, mutual
+	plain, secured := startAlone(t, 1, false), startNode(t, cfg)
+
+	hangUp := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
+	other := httptest.NewServer(hangUp)
+	defer other.Close()
+	otherSecured := httptest.NewUnstartedServer(hangUp)
+	otherSecured.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
+	otherSecured.Listener = tls.NewListener(otherSecured.Listener, mutual)
+	otherSecured.Start()
+	defer otherSecured.Close()
+
+	for address, isRaftPort := range map[string]bool{
+		plain.address: true, secured.address: true,
+		other.Listener.Addr().String(): false, otherSecured.Listener.Addr().String(): false,
+	} {
+		for _, line := range []string{
+			"status --url ",
+			"backup file --url ",
+			"status --url https://",
+			"status --ca certs/ca.crt --url ",
+			"status --ca certs/ca.crt --cert certs/members/tls.crt --key certs/members/tls.key --url ",
+		} {
+			status, _, said := u.run(line + address)
+			require.Equal(t, cli.ExitFailed, status, said)
+			require.Equal(t, isRaftPort, strings.Contains(said, "Raft port"), "%s%s: %s", line, address, said)
+		}
+	}
+	require.Equal(t, 1, plain.add(t, 1))
+	require.Equal(t, 1, secured.add(t, 1))
 }

@@ -43,6 +43,9 @@ func (e *Endpoint) Send(ctx context.Context, route string, parameters url.Values
 		request.Header.Set("Authorization", "Bearer "+e.token)
 	}
 	response, err := e.Client.Do(request)
+	if err != nil && method == http.MethodGet && e.wentToRaftPort(request, err) { // a POST goes only to a URL that has given a status
+		return nil, errRaftPort
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w%s", errors.Unwrap(err), remedy(err)) // without the URL, which callers add
 	}
@@ -113,8 +116,7 @@ func remedy(err error) string {
 	case wrongName:
 		return ": use a host name that the certificate lists, or add this name with \"raftctl certs issue\""
 	case strings.Contains(text, "remote error: tls: ") && strings.Contains(text, "certificate"):
-		return ": use --cert and --key to pass a client certificate from a CA that the server trusts. " +
-			"Also check that the URL has the admin port, not the Raft port"
+		return ": use --cert and --key to pass a client certificate from a CA that the server trusts"
 	}
 	return ""
 }
