@@ -145,3 +145,18 @@ func TestLongCallsAndBrokenBackups(t *testing.T) {
 		})
 	}
 }
+
+// The handler and the member both give up. The tick decides which is first.
+func TestBackupWithoutLeaderNamesThatCause(t *testing.T) {
+	for _, tick := range []time.Duration{10 * time.Millisecond, 100 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, func(cfg *replica.Config) { cfg.Tick = tick })
+			c.Kill(2)
+			c.Kill(3)
+			e := decode[admin.Error](t, c.on(1).send(http.MethodGet, "backup", ""), http.StatusServiceUnavailable)
+			require.Contains(t, e.Message, "gave up after 10s without a leader: no leader for")
+			require.Contains(t, e.Message, "member 2 cannot be reached")
+			require.NotContains(t, e.Message, context.Canceled.Error())
+		})
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -92,8 +93,11 @@ func (p *patience) explain(err error) error {
 	if err == nil || !errors.Is(context.Cause(p.ctx), errLeaderless) {
 		return err
 	}
+	// The cancellation is only how the call was given up. It would read as if the client had left.
+	cancelled := context.Canceled.Error()
+	details := strings.NewReplacer(": "+cancelled, "", cancelled+": ", "").Replace(err.Error())
 	return &Error{
-		Message:        fmt.Sprintf("gave up after %v without a leader: %v", leaderless, err),
+		Message:        fmt.Sprintf("gave up after %v without a leader: %s", leaderless, details),
 		Code:           CodeUnavailable,
 		UnknownOutcome: errorOf(err).UnknownOutcome,
 	}
