@@ -91,6 +91,11 @@ func (m *Member[M, C, R]) Replace(ctx context.Context, former, id uint64, addres
 }
 
 // Remove removes a member. That member stops with [ErrRemoved], and its id cannot be used again.
+//
+// If the member has been removed already, Remove returns an error that matches [ErrNoEffect] and says so. A retry
+// after [ErrUnknownOutcome] therefore fails if the first call has taken effect. ErrNoEffect has other causes too,
+// such as an id that never was a member. To find out whether a member is gone, call [Member.Read], and then look at
+// Status.Members. Only a member that removes itself gets nil from a repeated call.
 func (m *Member[M, C, R]) Remove(ctx context.Context, id uint64, options ...ChangeOption) error {
 	return m.member.Remove(ctx, id, slices.Contains(options, Force))
 }

@@ -91,6 +91,26 @@ func TestMembershipReplaceAndRemove(t *testing.T) {
 	})
 }
 
+func TestMembershipRepeatedRemove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 4)
+		ctx := within(t, time.Minute)
+		c.add(1, 1)
+		require.NoError(t, c.Member(1).Remove(ctx, 4))
+		for id, says := range map[uint64]string{4: "was removed", 9: "no such member"} {
+			err := c.Member(2).Remove(ctx, id)
+			require.ErrorIs(t, err, replica.ErrNoEffect)
+			require.ErrorContains(t, err, says)
+		}
+		require.NoError(t, c.Member(2).Read(ctx, func(Counters) {}))
+		require.Len(t, c.Member(2).Status().Members, 3)
+
+		for range 2 {
+			require.NoError(t, c.Member(3).Remove(ctx, 3), "a member removes itself")
+		}
+	})
+}
+
 // A new member whose Config names only one other member learns the remaining members from that one.
 func TestMembershipAddWithOneKnownMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
