@@ -3,6 +3,7 @@ package admission_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -21,10 +22,20 @@ func TestJudgeAdmissionDoesNoHarm(t *testing.T) {
 }
 
 // The Meter charges a slow Commit to its commands, because they may have done their work there. So batches shrink,
-// and there are more Commits, of which more are slow.
+// and there are more Commits, of which more are slow. The slow ones do the harm, even if the mean is short.
 func (s scene) hasLongUnevenCommits() bool {
 	commit := s.servers.Commit
-	return (commit.Spread || commit.Rare > 0) && commit.Mean > s.classes[0].Deadline/20
+	return (commit.Spread || commit.Rare > 0) && percentile99(commit) > s.classes[0].Deadline/20
+}
+
+func percentile99(of times) time.Duration {
+	r := rand.New(rand.NewPCG(0, 0))
+	drawn := make([]time.Duration, 1000)
+	for i := range drawn {
+		drawn[i] = of.Draw(r)
+	}
+	slices.Sort(drawn)
+	return drawn[len(drawn)*99/100]
 }
 
 // Callers that hardly pause look like an overload, in which each member gets an equal share. That is too little for
@@ -42,8 +53,9 @@ func TestKnownHarmEndsWithItsCause(t *testing.T) {
 		hasCause    func(scene) bool
 		removeCause func(*scene)
 	}{
-		"long, uneven commits": {17987388080151, scene.hasLongUnevenCommits, func(s *scene) { s.servers.Commit.Rare = 0 }},
-		"busy and unequal":     {7001883, scene.isBusyAndUnequal, func(s *scene) { s.classes[1].Hosts = allHosts }},
+		"long, uneven commits":               {17987388080151, scene.hasLongUnevenCommits, func(s *scene) { s.servers.Commit.Rare = 0 }},
+		"a burst meets several slow commits": {17987796880087, scene.hasLongUnevenCommits, func(s *scene) { s.servers.Commit.Rare = 0 }},
+		"busy and unequal":                   {7001883, scene.isBusyAndUnequal, func(s *scene) { s.classes[1].Hosts = allHosts }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := drawUsual(c.seed)
