@@ -366,7 +366,9 @@ func (c cluster) handleReady(m *member) {
 	check(err)
 	check(m.disk.Save(rd.Snapshot, rd.Entries, rd.HardState))
 	for _, msg := range rd.Messages {
-		_ = c[msg.To].Step(msg) // a refused message is like a lost one
+		if to, runs := c[msg.To]; runs {
+			_ = to.Step(msg) // a refused message is like a lost one
+		}
 	}
 	for _, e := range rd.CommittedEntries {
 		if e.Type != raftpb.EntryNormal {

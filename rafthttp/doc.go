@@ -22,7 +22,8 @@
 //
 // Send delivers snapshots whose state is in Snapshot.Data, up to
 // Config.MaxSnapshotData. State that is read from elsewhere, such as a file, goes
-// through SendSnapshot, and the receiver stores it through a SnapshotSink.
+// through SendSnapshot, and the receiver stores it through a SnapshotSink. The example of
+// SendSnapshot shows both sides, and docs/core/large-snapshots.md explains the steps.
 //
 // # Limits
 //

@@ -370,6 +370,12 @@ func TestDocsShowTestedPrograms(t *testing.T) {
 		filepath.Join("docs", "core", "configuration-changes.md"): {
 			function(t, "example_force_test.go", "forceAlone"),
 		},
+		filepath.Join("docs", "core", "storage.md"): {
+			function(t, "example_fetch_test.go", "runWithFetches"),
+		},
+		filepath.Join("docs", "core", "status.md"): {
+			function(t, "example_status_test.go", "liveMembers"),
+		},
 		filepath.Join("docs", "core", "simulation.md"): {
 			function(t, filepath.Join("rafttest", "example_test.go"), "TestAuction"),
 		},
