@@ -88,7 +88,7 @@ func (a *applier) applyEntry(e *raftpb.Entry) error {
 	if err := json.Unmarshal(e.Data, &c); err != nil {
 		return err
 	}
-	result := a.store.apply(c)
+	result := a.store.apply(e.Index, c)
 	a.proposals.answer(c.ID, result)
 	return nil
 }
@@ -111,7 +111,7 @@ func (a *applier) applyConfChange(e *raftpb.Entry) error {
 	if c := change.AsV2(); len(c.Context) > 0 && len(c.Changes) > 0 {
 		addresses[c.Changes[0].NodeId] = string(c.Context)
 	}
-	a.store.setMembers(conf, addresses)
+	a.store.setMembers(e.Index, conf, addresses)
 	a.updatePeers()
 	return nil
 }
@@ -123,7 +123,7 @@ func (a *applier) restore(snap *raftpb.Snapshot) error {
 	if err := json.Unmarshal(snap.Data, &restored); err != nil {
 		return fmt.Errorf("restoring the snapshot at index %d: %w", meta.Index, err)
 	}
-	a.store.replace(restored, meta.ConfState)
+	a.store.replace(restored, meta)
 	a.updatePeers()
 	a.proposals.noteSnapshot(meta.Term)
 	a.advanceTo(meta.Index, meta.Term)
@@ -142,21 +142,15 @@ func (a *applier) snapshotIsDue() bool {
 	return enoughEntries && a.logBytes >= a.store.size() || a.logBytes >= maxLogBytes
 }
 
-// snapshot has the state and the members after the entry at index. previous is the index of the snapshot before it.
-type snapshot struct {
-	index, previous uint64
-	conf            *raftpb.ConfState
-	data            []byte
-}
-
 // takeSnapshot copies the store between two entries. Encoding takes much longer, so it runs in the background.
 func (a *applier) takeSnapshot() {
-	copied, conf := a.store.clone()
-	snap := snapshot{index: a.appliedIndex, previous: a.snapshotIndex, conf: conf}
+	snap := a.store.snapshot()
+	snap.index = a.appliedIndex     // empty entries may have followed
+	snap.previous = a.snapshotIndex // a follower that lags a little should need no snapshot
 	a.snapshotIndex = a.appliedIndex
 	a.logBytes = 0
 	a.spawn(func(ctx context.Context) error {
-		snap.data, _ = json.Marshal(copied) // this type cannot fail
+		snap.encode()
 		select {
 		case a.saver.snapshots <- snap:
 		case <-ctx.Done():

@@ -3,6 +3,8 @@ package main
 import (
 	"encoding/json"
 	"log/slog"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,6 +13,7 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/raftlog"
+	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -78,39 +81,74 @@ func TestNewMemberLearnsTheTrueMembers(t *testing.T) {
 	}
 }
 
-func TestMemberOfEarlierClusterIsRefused(t *testing.T) {
+func TestMistakenJoinDoesNotStick(t *testing.T) {
+	for _, note := range []string{"", `{"Directories":{"1":"named by 0.9"},"Bootstrap":false}`} {
+		inBubble(t, func(t *testing.T, b *bubble) {
+			if note != "" {
+				b.disks[1] = memfs.New()
+				b.setIdentity(1, note)
+			}
+			for id := range uint64(3) {
+				b.launch(id+1, true, 1, 2, 3)
+			}
+			assert.True(t, b.isCutOff(1), "-join never bootstraps")
+			b.stop(1)
+			b.start(1)
+			b.put(1, "key")
+			assert.True(t, b.has(3, "key"))
+		})
+	}
+}
+
+func TestDroppedJoinFoundsNoSecondCluster(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bubble) {
 		b.startAll()
-		b.join(true)
-		b.wipe(1, 2, 3)
-		b.start(1, 2, 3)
-		assert.False(t, b.has(1, "first"))
-		assert.Len(t, b.node(1).transport.Stats().Peers, 2)
+		b.launch(4, true, 1, 2, 4)
+		time.Sleep(time.Second)
+		b.stop(4)
+		b.launch(4, false, 1, 2, 4)
+		require.Zero(t, b.node(4).raft.Status().LastIndex)
+		require.NoError(t, b.node(1).addMember(b.request(), 4, b.address(4)))
+		assert.True(t, b.has(4, "first"))
 	})
 }
 
-func TestMemberThatJoinedMeanwhileIsAdmitted(t *testing.T) {
-	inBubble(t, func(t *testing.T, b *bubble) {
-		b.startAll()
-		b.stop(3)
-		b.join(true)
-		require.NoError(t, b.node(4).raft.TransferLeadership(b.request(), 4))
-		b.start(3)
-		assert.True(t, b.has(3, "first"))
-	})
+func TestInitialMembersWriteTheSameEntries(t *testing.T) {
+	for name, respells := range map[string][]uint64{"one differs": {1}, "all differ": {1, 2, 3}} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, b *bubble) {
+				b.adjust = func(cfg *config) {
+					if slices.Contains(respells, cfg.id) {
+						cfg.members[cfg.id] = strings.ToUpper(cfg.members[cfg.id])
+					}
+				}
+				b.startAll()
+				firstEntries := func(id uint64) (data []string) {
+					entries, err := b.node(id).disk.Group(raftGroup).Entries(1, 4, maxBody)
+					require.NoError(t, err)
+					for _, e := range entries {
+						data = append(data, string(e.Data))
+					}
+					return data
+				}
+				assert.Equal(t, firstEntries(1), firstEntries(2))
+				assert.Equal(t, firstEntries(1), firstEntries(3))
+			})
+		})
+	}
 }
 
 func TestDiscoveryUnderstandsVersion08(t *testing.T) {
 	for _, tt := range []struct {
-		name              string
-		term, match       uint64
-		voters            []uint64
-		starts, bootstrap bool
-		err               error
+		name        string
+		term, match uint64
+		voters      []uint64
+		bootstrap   bool
+		err         error
 	}{
-		{name: "new cluster", term: 1, voters: []uint64{1, 2, 3}, starts: true, bootstrap: true},
-		{name: "other initial members", term: 1, voters: []uint64{1, 2, 4}},
-		{name: "late member", term: 2, voters: []uint64{1, 2, 3}, starts: true},
+		{name: "new cluster", term: 1, voters: []uint64{1, 2, 3}, bootstrap: true},
+		{name: "other initial members", term: 1, voters: []uint64{1, 2, 4}, err: errNoMajority},
+		{name: "late member", term: 2, voters: []uint64{1, 2, 3}},
 		{name: "wiped member", term: 2, match: 4, voters: []uint64{1, 2, 3}, err: raft.ErrDataLoss},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -123,10 +161,10 @@ func TestDiscoveryUnderstandsVersion08(t *testing.T) {
 			var peer peerStatus
 			require.NoError(t, json.Unmarshal(answer, &peer))
 			n := &node{config: config{id: 3, members: map[uint64]string{1: "", 2: "", 3: ""}, logger: slog.New(slog.DiscardHandler)}}
-			self, err := n.decide([]peerStatus{peer})
+			n.identity.Store(&identity{})
+			initial, err := n.decide([]peerStatus{peer, {ID: 3, Listed: n.listed()}})
 			assert.ErrorIs(t, err, tt.err)
-			assert.Equal(t, tt.starts, self != nil)
-			assert.Equal(t, tt.bootstrap, self != nil && self.Bootstrap)
+			assert.Equal(t, tt.bootstrap, initial != nil)
 		})
 	}
 }

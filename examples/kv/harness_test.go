@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -27,7 +28,8 @@ type bubble struct {
 	snapshotEvery uint64
 	disks         map[uint64]*memfs.FS
 	launches      map[uint64]*launch
-	listeners     sync.Map // a *pipeListener by address
+	listeners     sync.Map      // a *pipeListener by address
+	adjust        func(*config) // if set, it edits the config of each launch
 }
 
 // launch is one call of start, which may wait for other members.
@@ -68,6 +70,9 @@ func (b *bubble) launch(id uint64, join bool, listed ...uint64) {
 	}
 	for _, member := range listed {
 		cfg.members[member] = b.address(member)
+	}
+	if b.adjust != nil {
+		b.adjust(&cfg)
 	}
 	go func() {
 		defer close(l.returned)
@@ -152,6 +157,25 @@ func (b *bubble) has(id uint64, key string) bool {
 	return found
 }
 
+// isCutOff reports whether a member serves no reads.
+func (b *bubble) isCutOff(id uint64) bool {
+	return b.node(id).catchUp(b.request()) != nil
+}
+
+// setIdentity stores the note of a stopped member.
+func (b *bubble) setIdentity(id uint64, note string) {
+	disk, err := openDisk(config{id: id, logOptions: raftlog.Options{FS: b.disks[id]}})
+	require.NoError(b.t, err)
+	var batch raftlog.Batch
+	if note == "" { // as in version 0.8
+		batch.Remove(disk.Group(identityGroup))
+	} else {
+		require.NoError(b.t, batch.SetNote(disk.Group(identityGroup), []byte(note)))
+	}
+	require.NoError(b.t, disk.Write(&batch))
+	require.NoError(b.t, disk.Close())
+}
+
 func (b *bubble) listen(id uint64) net.Listener {
 	l := &pipeListener{conns: make(chan net.Conn)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
@@ -160,7 +184,7 @@ func (b *bubble) listen(id uint64) net.Listener {
 }
 
 func (b *bubble) dial(ctx context.Context, address string) (net.Conn, error) {
-	value, found := b.listeners.Load(address)
+	value, found := b.listeners.Load(strings.ToLower(address)) // so an address has several spellings
 	if !found {
 		return nil, net.ErrClosed
 	}

@@ -1,10 +1,10 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
 	"net/http"
 	"strconv"
 	"strings"
@@ -31,7 +31,7 @@ var (
 type api struct {
 	*node
 	mux      *http.ServeMux
-	wasEmpty bool // the directory, at this start
+	wasEmpty bool // the log, at this start
 }
 
 func (n *node) serveHTTP(isEmpty bool) {
@@ -75,14 +75,15 @@ func (a *api) awaitStart() bool {
 type handler func(w http.ResponseWriter, r *http.Request, body []byte) error
 
 func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
-	if err != nil {
+	var body bytes.Buffer
+	body.Grow(int(min(r.ContentLength, maxBody)) + bytes.MinRead) // one allocation, so that a refusal costs little
+	if _, err := body.ReadFrom(http.MaxBytesReader(w, r.Body, maxBody)); err != nil {
 		http.Error(w, "cannot read the request body (the limit is 1 MiB): "+err.Error(), http.StatusBadRequest)
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
-	if err := h(w, r.WithContext(ctx), body); err != nil {
+	if err := h(w, r.WithContext(ctx), body.Bytes()); err != nil {
 		http.Error(w, err.Error(), statusCode(err))
 	}
 }
@@ -157,12 +158,13 @@ func (a *api) serveMember(_ http.ResponseWriter, r *http.Request, body []byte) e
 // status is the answer to GET /status. Other members read it as a peerStatus.
 type status struct {
 	raft.Status
-	Listed      []uint64
+	Listed      []uint64          // the ids of -members
+	Addresses   map[uint64]string // -members
 	Directories map[uint64]string
 }
 
 func (a *api) serveStatus(w http.ResponseWriter, _ *http.Request) {
-	s := status{Listed: a.listed()}
+	s := status{Listed: a.listed(), Addresses: a.members}
 	select {
 	case <-a.started:
 		s.Status = a.raft.Status()
@@ -174,5 +176,9 @@ func (a *api) serveStatus(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (a *api) servePeer(w http.ResponseWriter, r *http.Request) {
+	if err := a.checkSender(r); err != nil {
+		http.Error(w, err.Error(), http.StatusForbidden)
+		return
+	}
 	a.transport.Handler().ServeHTTP(w, r)
 }

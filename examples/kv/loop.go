@@ -70,6 +70,22 @@ func (q *queue) push(rd raft.Ready) {
 	wake(q.pushed)
 }
 
+// pop leaves a signal in pushed if further Readys wait.
+func (q *queue) pop() (rd raft.Ready, found bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.readys) == 0 {
+		return rd, false
+	}
+	rd = q.readys[0]
+	q.readys[0] = raft.Ready{} // frees its entries
+	q.readys = q.readys[1:]
+	if len(q.readys) > 0 {
+		wake(q.pushed)
+	}
+	return rd, true
+}
+
 func (q *queue) takeAll() []raft.Ready {
 	q.mu.Lock()
 	defer q.mu.Unlock()

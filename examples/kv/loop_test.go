@@ -89,11 +89,11 @@ func TestWriteWaitsForBytesInFlight(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bubble) {
 		leader := b.startAll()
 		require.NoError(t, leader.inFlight.acquire(b.request(), maxInFlight))
-		require.Equal(t, errNotApplied, leader.write(b.request(), command{Key: "refused"}))
+		require.Equal(t, errOverloaded, leader.write(b.request(), command{Key: "refused"}))
 		time.AfterFunc(time.Second, func() { leader.inFlight.release(maxInFlight) })
 		b.put(1, "delayed")
 		assert.False(t, b.has(1, "refused"))
-		assert.Zero(t, leader.inFlight.used.Load())
+		assert.Zero(t, leader.inFlight.used)
 	})
 }
 

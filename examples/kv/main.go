@@ -1,4 +1,7 @@
-// Kv is a replicated key-value store on the core. Without flags, it runs three members:
+// Kv is a replicated key-value store on the core. It is a service to learn from, not one to run in production or to
+// build on: for that, use package replica.
+//
+// Without flags, it runs three members:
 //
 //	go run ./examples/kv
 //	curl -X PUT -d hello http://127.0.0.1:7201/keys/greeting
@@ -12,10 +15,13 @@
 //	save.go       writes the log
 //	apply.go      applies committed entries, and takes snapshots
 //	proposals.go  tracks the writes in flight
+//	limiter.go    queues the writes, also under overload
+//	space.go      handles a full disk
 //	node.go       starts and stops a member
 //	members.go    adds and removes members
-//	bootstrap.go  decides what an empty directory means
-//	identity.go   recognizes members that have lost their directory
+//	bootstrap.go  decides what an empty log means
+//	identity.go   names the data directories
+//	peers.go      keeps out members of other clusters
 //	http.go       the API
 //
 // program_test.go runs the members through crashes and partitions.
@@ -25,14 +31,20 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"log"
 	"log/slog"
 	"net"
 	"net/url"
+	"os"
 	"strconv"
 	"strings"
+	"sync"
+	"time"
+
+	"github.com/raft/raft"
 )
 
 func main() {
@@ -54,12 +66,20 @@ func main() {
 	case (*only != 0 || cfg.join) && cfg.members[*only] == "":
 		log.Fatal("-id must name one of -members")
 	}
+	var running sync.WaitGroup
 	for id := range cfg.members {
 		if *only == 0 || *only == id {
-			go func() { log.Fatalf("member %d: %v", id, serve(id, cfg)) }()
+			running.Go(func() {
+				err := serve(id, cfg)
+				log.Printf("member %d: %v", id, err)
+				if !errors.Is(err, raft.ErrDataLoss) { // a restart cannot fix that, so the other members go on
+					os.Exit(1)
+				}
+			})
 		}
 	}
-	select {} // each acknowledged write is on disk, so any signal may end the process
+	running.Wait() // each acknowledged write is on disk, so any signal may end the process
+	os.Exit(1)
 }
 
 // serve runs a member until it fails. Clients and other members share one port.
@@ -72,12 +92,27 @@ func serve(id uint64, cfg config) error {
 	cfg.listener = listener
 	cfg.dial = dialTCP
 	cfg.logger = slog.Default()
-	log.Printf("member %d is running; try: curl -X PUT -d hello http://%s/keys/greeting", id, listener.Addr())
 	n, err := start(context.Background(), cfg)
 	if err != nil {
 		return err
 	}
+	go suggest(n)
 	return n.wait()
+}
+
+var suggested sync.Once
+
+// suggest prints what to try, once the cluster has a leader.
+func suggest(n *node) {
+	for n.catchUp(n.ctx) != nil {
+		if sleep(n.ctx, tick) != nil {
+			return
+		}
+	}
+	suggested.Do(func() {
+		time.Sleep(10 * tick) // the other members may still be logging the election
+		log.Printf("the cluster has a leader; try: curl -X PUT -d hello http://%s/keys/greeting", n.members[n.id])
+	})
 }
 
 func dialTCP(ctx context.Context, address string) (net.Conn, error) {

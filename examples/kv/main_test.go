@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,6 +10,9 @@ import (
 	"math"
 	"math/rand/v2"
 	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -29,20 +33,23 @@ func TestMain(m *testing.M) { processes.Main(m, main) }
 
 type cluster struct {
 	*processes.Cluster
-	t *testing.T
+	t   *testing.T
+	dir string
 }
 
 // newCluster has three founders. Member 4 joins, and process 0 runs all founders.
 func newCluster(t *testing.T) *cluster {
-	c, dir := &cluster{t: t}, t.TempDir()
-	c.Cluster = processes.New(t, func(id int) []string {
-		var members []string
-		for i := 1; i <= max(3, id); i++ {
-			members = append(members, fmt.Sprint(i, "=", c.address(i)))
-		}
-		return []string{"-id", fmt.Sprint(id), "-dir", dir, "-members", strings.Join(members, ","), "-snapshot-every=20", fmt.Sprint("-join=", id > 3)}
-	})
+	c := &cluster{t: t, dir: t.TempDir()}
+	c.Cluster = processes.New(t, c.flags)
 	return c
+}
+
+func (c *cluster) flags(id int) []string {
+	var members []string
+	for i := 1; i <= max(3, id); i++ {
+		members = append(members, fmt.Sprint(i, "=", c.address(i)))
+	}
+	return []string{"-id", fmt.Sprint(id), "-dir", c.dir, "-members", strings.Join(members, ","), "-snapshot-every=20", fmt.Sprint("-join=", id > 3)}
 }
 
 func (c *cluster) address(id int) string { return fmt.Sprint("127.0.0.1:", c.Port()+1000+id) }
@@ -98,13 +105,60 @@ func TestRequests(t *testing.T) {
 	}
 }
 
+func TestDemoSuggestsARequestThatWorks(t *testing.T) {
+	c := newCluster(t)
+	cmd := processes.Command(t, c.flags(0)...)
+	cmd.Stderr = nil
+	output, err := cmd.StderrPipe()
+	require.NoError(t, err)
+	c.run(cmd)
+	for lines := bufio.NewScanner(output); lines.Scan(); {
+		for id := 1; id <= 3; id++ {
+			if strings.HasSuffix(lines.Text(), "try: curl -X PUT -d hello http://"+c.address(id)+"/keys/greeting") {
+				var s struct{ Term int }
+				require.NoError(t, json.Unmarshal([]byte(c.Must(t.Context(), "GET", id, "status")), &s))
+				assert.Greater(t, s.Term, 1, "an election has taken place")
+				return
+			}
+		}
+	}
+	t.Error("the program ended without a suggestion")
+}
+
+// run starts a process, which ends with the test at the latest.
+func (c *cluster) run(cmd *exec.Cmd) (kill func()) {
+	require.NoError(c.t, cmd.Start())
+	kill = sync.OnceFunc(func() {
+		_ = cmd.Process.Kill() // it may have ended already
+		_ = cmd.Wait()         // the error only says that the process was killed
+	})
+	c.t.Cleanup(kill)
+	return kill
+}
+
+func TestWipedMemberEndsOnlyItself(t *testing.T) {
+	c := newCluster(t)
+	c.Start(0)
+	for id := 1; id <= 3; id++ {
+		c.insist("PUT", id, "keys/first", "1")
+	}
+	c.Kill(0)
+	require.NoError(t, os.RemoveAll(filepath.Join(c.dir, "3")))
+	c.Start(0)
+	c.insist("PUT", 1, "keys/second", "2")
+	c.Kill(0)
+
+	c.Start(3)
+	assert.Equal(t, 1, c.Exited(3), "the process ends with its last member")
+}
+
 func TestFullStoreRefusesOnlyGrowth(t *testing.T) {
 	s, half := newStore(), make([]byte, maxState/2)
-	require.NoError(t, s.apply(command{Key: "a", Value: half}))
-	require.NoError(t, s.apply(command{Key: "a", Value: half}))
-	require.Equal(t, errFull, s.apply(command{Key: "b", Value: half}))
-	require.NoError(t, s.apply(command{Key: "a", Delete: true}))
-	require.NoError(t, s.apply(command{Key: "b", Value: half}))
+	require.NoError(t, s.apply(1, command{Key: "a", Value: half}))
+	require.NoError(t, s.apply(1, command{Key: "a", Value: half}))
+	require.Equal(t, errFull, s.apply(1, command{Key: "b", Value: half}))
+	require.NoError(t, s.apply(1, command{Key: "a", Delete: true}))
+	require.NoError(t, s.apply(1, command{Key: "b", Value: half}))
 }
 
 // history records the calls for each key. An input is the written value, or "" for a read.

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -22,6 +23,17 @@ func TestOnlyLiveLearnerIsPromoted(t *testing.T) {
 		require.Error(t, leader.addMember(b.request(), 4, b.address(4)))
 		b.put(1, "the majority is intact")
 		b.join(true)
+	})
+}
+
+func TestMemberWithMistypedAddressIsRecorded(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *bubble) {
+		leader := b.startAll()
+		b.launch(4, true, 1, 2, 4)
+		require.NoError(t, leader.addMember(b.request(), 4, b.address(9)), "the transport finds it anyway")
+		b.wipe(4)
+		b.launch(4, true, 1, 2, 4)
+		assert.ErrorIs(t, b.startError(4), raft.ErrDataLoss)
 	})
 }
 

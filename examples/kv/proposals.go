@@ -1,9 +1,7 @@
 package main
 
 import (
-	"context"
 	"sync"
-	"sync/atomic"
 
 	"github.com/raft/raft"
 )
@@ -36,6 +34,16 @@ func (ps *proposals) remove(id string) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	delete(ps.waiting, id)
+}
+
+// pending returns the channel for the result of a proposal, or nil if it needs no more result.
+func (ps *proposals) pending(id string) <-chan error {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if p, found := ps.waiting[id]; found {
+		return p.result
+	}
+	return nil
 }
 
 // answer delivers the result of an applied command, if its request waits here.
@@ -76,44 +84,4 @@ func (ps *proposals) noteSnapshot(term uint64) {
 			p.maybeInSnapshot = true
 		}
 	}
-}
-
-// maxInFlight limits the bytes of the proposals that one member waits for. It must exceed the largest command.
-//
-// Beyond Config.MaxUncommittedSize, a leader drops forwarded proposals without telling the follower, whose clients
-// then wait until their deadline. Eight members together stay within that limit's default of 64 MiB.
-const maxInFlight = 8 << 20
-
-// limiter is a semaphore of maxInFlight bytes. It serves in order, so small commands cannot starve a large one.
-type limiter struct {
-	used     atomic.Int64
-	first    chan struct{} // held by the request that is first in line
-	released chan struct{} // wakes that request
-}
-
-func newLimiter() *limiter {
-	return &limiter{first: make(chan struct{}, 1), released: make(chan struct{}, 1)}
-}
-
-func (l *limiter) acquire(ctx context.Context, bytes int) error {
-	select {
-	case l.first <- struct{}{}:
-		defer func() { <-l.first }()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	for l.used.Load()+int64(bytes) > maxInFlight {
-		select {
-		case <-l.released:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	l.used.Add(int64(bytes))
-	return nil
-}
-
-func (l *limiter) release(bytes int) {
-	l.used.Add(-int64(bytes))
-	wake(l.released)
 }

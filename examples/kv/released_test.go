@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -12,7 +14,56 @@ import (
 
 	"github.com/raft/raft/examples/internal/processes"
 	"github.com/raft/raft/internal/testing/released"
+	"github.com/raft/raft/internal/testing/tier"
 )
+
+// Each step writes on all members, so old and new ones both lead, follow, and exchange snapshots.
+func TestUpgradeOneByOne(t *testing.T) {
+	tier.Long(t)
+	released.Each(t, "0.8", func(t *testing.T, r released.Release) {
+		old := filepath.Join(t.TempDir(), "kv.exe")
+		build := exec.Command("go", "build", "-trimpath", "-o", old, "./examples/kv")
+		build.Dir = released.Source(t, r.Commit)
+		output, err := build.CombinedOutput()
+		require.NoError(t, err, "%s", output)
+
+		c := newCluster(t)
+		kills := map[int]func(){}
+		for id := 1; id <= 3; id++ {
+			cmd := exec.Command(old, c.flags(id)...)
+			cmd.Stderr = t.Output()
+			kills[id] = c.run(cmd)
+		}
+		written := 0
+		write := func(id, count int) {
+			for range count {
+				c.insist("PUT", id, fmt.Sprint("keys/", written), fmt.Sprint(written))
+				written++
+			}
+		}
+		leadInTurn := func() {
+			for id := 1; id <= 3; id++ {
+				c.insist("PUT", id, fmt.Sprint("members/", id), c.address(id)) // takes the leadership
+				write(1+id%3, 2)
+			}
+		}
+		leadInTurn()
+		for id := 1; id <= 3; id++ {
+			kills[id]()
+			c.insist("GET", 1+id%3, "keys/0", "")
+			write(1+id%3, 60) // so that the upgraded member needs a snapshot
+			c.Start(id)
+			leadInTurn()
+		}
+		c.Start(4)
+		c.insist("PUT", 1, "members/4", c.address(4))
+		for id := 1; id <= 4; id++ {
+			for key := range written {
+				require.Equal(t, fmt.Sprint(key), c.insist("GET", id, fmt.Sprint("keys/", key), ""))
+			}
+		}
+	})
+}
 
 // This test uses only flags and HTTP. raftfsm/internal/samples/kv.go has the history of the directory.
 func TestReleasedDirectoryOpens(t *testing.T) {

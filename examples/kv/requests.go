@@ -14,17 +14,27 @@ import (
 var (
 	errNotApplied = fmt.Errorf("%w: no leader accepted the write in time, so it was not applied: "+
 		"check that a majority of the members is running", raft.ErrProposalDropped)
+	errOverloaded = fmt.Errorf("%w: too many writes are waiting, so this one was not applied: "+
+		"send fewer at once, and check that a majority of the members is running", raft.ErrProposalDropped)
 	errUnknown = errors.New("the request timed out, but the write may still take effect")
 )
 
-// write returns nil once this member has applied a command. The error is errFull, errNotApplied or errUnknown.
+// write returns nil once this member has applied a command.
+// The error is errFull or errUnknown, or else matches raft.ErrProposalDropped.
 func (n *node) write(ctx context.Context, c command) error {
-	c.ID = rand.Text()         // unique across members and restarts, unlike a counter
-	data, _ := json.Marshal(c) // this type cannot fail
-	if err := n.inFlight.acquire(ctx, len(data)); err != nil {
-		return errNotApplied
+	c.ID = rand.Text() // unique across members and restarts, unlike a counter
+	size := c.maxEncodedSize()
+	if err := n.inFlight.acquire(ctx, size); err != nil {
+		return errOverloaded
 	}
-	defer n.inFlight.release(len(data))
+	defer n.finish(c.ID, size)
+	if !c.Delete { // a deletion is small, and may let a snapshot fit
+		if err := n.awaitSpace(ctx); err != nil {
+			return err
+		}
+	}
+
+	data, _ := json.Marshal(c) // only now, so that a refusal costs little; this type cannot fail
 
 	// Repeat only a proposal that is certainly lost. Any other might be applied twice.
 	for {
@@ -44,10 +54,10 @@ func (n *node) write(ctx context.Context, c command) error {
 func (n *node) propose(ctx context.Context, id string, data []byte) error {
 	term := n.term.Load()
 	result := n.proposals.add(id, term) // first, because the entry may be applied before ProposeIn returns
-	defer n.proposals.remove(id)
 
 	err := n.raft.ProposeIn(ctx, term, data)
 	if errors.Is(err, raft.ErrProposalDropped) {
+		n.proposals.remove(id)
 		return err
 	}
 	if err != nil {
@@ -59,6 +69,26 @@ func (n *node) propose(ctx context.Context, id string, data []byte) error {
 	case <-ctx.Done():
 		return errUnknown
 	}
+}
+
+// finish frees the bytes of a write. If its request has given up, its entry still loads the cluster, so the bytes
+// stay in flight until it is applied. That wait has a limit, because a forwarded proposal can be lost without a sign.
+func (n *node) finish(id string, bytes int) {
+	result := n.proposals.pending(id)
+	if result == nil {
+		n.inFlight.release(bytes)
+		return
+	}
+	n.inFlight.noteTimeout()
+	go func() {
+		select {
+		case <-result:
+		case <-time.After(requestTimeout):
+		case <-n.ctx.Done():
+		}
+		n.proposals.remove(id)
+		n.inFlight.release(bytes)
+	}()
 }
 
 // read is linearizable: it sees each write that was acknowledged before, on any member.

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"maps"
 	"sync"
@@ -19,6 +21,11 @@ type command struct {
 	ID, Key string
 	Value   []byte
 	Delete  bool
+}
+
+// maxEncodedSize bounds the size as JSON, which escapes a byte of the key with up to six.
+func (c command) maxEncodedSize() int {
+	return len(`{"ID":"","Key":"","Value":null,"Delete":false}`) + len(c.ID) + 6*len(c.Key) + base64.StdEncoding.EncodedLen(len(c.Value))
 }
 
 // state is equal on all members that have applied the same entries. A snapshot holds it as JSON.
@@ -51,18 +58,22 @@ func (s *state) apply(c command) error {
 // store shares the state between the applier, which changes it, and the requests.
 // A value is never changed in place, so it may be used after the lock is released.
 type store struct {
-	mu    sync.Mutex
-	state state
-	conf  *raftpb.ConfState // the members that belong to this state
+	mu      sync.Mutex
+	state   state
+	conf    *raftpb.ConfState // the members that belong to this state
+	index   uint64            // of the last entry that was applied to the state or the members
+	written int               // the bytes of all commands since the start
 }
 
 func newStore() *store {
 	return &store{state: state{Values: map[string][]byte{}, Addresses: map[uint64]string{}}}
 }
 
-func (s *store) apply(c command) error {
+func (s *store) apply(index uint64, c command) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.index = index
+	s.written += len(c.ID) + len(c.Key) + len(c.Value)
 	return s.state.apply(c)
 }
 
@@ -85,23 +96,41 @@ func (s *store) members() (conf *raftpb.ConfState, addresses map[uint64]string) 
 	return s.conf, maps.Clone(s.state.Addresses)
 }
 
-func (s *store) setMembers(conf *raftpb.ConfState, addresses map[uint64]string) {
+func (s *store) setMembers(index uint64, conf *raftpb.ConfState, addresses map[uint64]string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.index = index
 	s.conf = conf
 	s.state.Addresses = addresses
 }
 
-// clone copies the maps, but shares the values.
-func (s *store) clone() (state, *raftpb.ConfState) {
+func (s *store) replace(restored state, meta *raftpb.SnapshotMetadata) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return state{Values: maps.Clone(s.state.Values), Bytes: s.state.Bytes, Addresses: maps.Clone(s.state.Addresses)}, s.conf
+	s.index = meta.Index
+	s.state = restored
+	s.conf = meta.ConfState
 }
 
-func (s *store) replace(restored state, conf *raftpb.ConfState) {
+// snapshot is a copy of the store after the entry at index.
+type snapshot struct {
+	index   uint64
+	written int
+	conf    *raftpb.ConfState
+	state   state
+	data    []byte // set by encode
+	// previous is the index up to which the log is compacted once the snapshot is stored.
+	previous uint64
+}
+
+// snapshot copies the maps, but shares the values. So it is much faster than encode.
+func (s *store) snapshot() snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.state = restored
-	s.conf = conf
+	copied := state{Values: maps.Clone(s.state.Values), Bytes: s.state.Bytes, Addresses: maps.Clone(s.state.Addresses)}
+	return snapshot{index: s.index, written: s.written, conf: s.conf, state: copied}
+}
+
+func (s *snapshot) encode() {
+	s.data, _ = json.Marshal(s.state) // this type cannot fail
 }

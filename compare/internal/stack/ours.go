@@ -22,6 +22,7 @@ const maxInFlight = 8 << 20
 
 // ours follows loop.go, save.go and apply.go of examples/kv, which explain the steps. Change them together.
 // It never restarts, so it omits the steps that only matter after a crash during a membership change or a restore.
+// It also omits those for a full disk: it does not limit a batch, and writes a snapshot and its compaction with one sync.
 type ours struct {
 	raft      *raft.Node
 	disk      *raftlog.Log
