@@ -21,6 +21,7 @@ func (c *Config) startObserver(hs *raftpb.HardState, cs *raftpb.ConfState) coreh
 	}
 	return carrier.Observe(corehooks.Start{
 		ID: c.ID, Storage: c.Storage, HardState: hs, ConfState: cs, Applied: c.Applied, ElectionTick: c.ElectionTick,
+		BackgroundFetch: c.BackgroundFetch,
 	})
 }
 
@@ -28,6 +29,30 @@ func (r *raft) observeOffer(rd *Ready) {
 	r.observer.Offered(corehooks.Ready{
 		HardState: rd.HardState, Entries: rd.Entries, Snapshot: rd.Snapshot, CommittedEntries: rd.CommittedEntries,
 		Messages: rd.Messages, MustSync: rd.MustSync, Mark: rd.Mark, Leads: r.state == StateLeader,
+	})
+}
+
+func (r *raft) observeAwaitedFetches() {
+	if !r.cfg.BackgroundFetch {
+		return
+	}
+	var members []uint64
+	if r.needsFetchToApply() || r.log.applying.orEmpty().fetch != (Fetch{}) {
+		members = append(members, None)
+	}
+	if r.leader != nil {
+		for i := range r.leader.table {
+			if pr := &r.leader.table[i]; pr.Fetching {
+				members = append(members, pr.ID)
+			}
+		}
+	}
+	r.observer.FetchesAwaited(members)
+}
+
+func (r *raft) observeFetched(res FetchResult) {
+	r.observer.Fetched(corehooks.FetchResult{
+		For: res.Fetch.For, WantsSnapshot: res.Fetch.wantsSnapshot(), Snapshot: res.Snapshot, Err: res.Err,
 	})
 }
 

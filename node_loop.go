@@ -161,6 +161,9 @@ func (n *Node) startFetches() {
 	for _, f := range n.rn.TakeFetches() {
 		n.fetching.Go(func() {
 			res := f.Do(n.storage)
+			if n.observer != nil {
+				n.observer.DelayFetched(n.exiting)
+			}
 			select {
 			case n.inbox <- task{kind: taskCall, call: func(rn *RawNode) error { return rn.Fetched(res) }}:
 			case <-n.exiting:

@@ -60,6 +60,7 @@ const freeMemoryTicks = 64
 // advanceClock adds to clock.now. Once every freeMemoryTicks ticks, it also frees spare memory.
 func (r *raft) advanceClock(ticks int) {
 	if o := r.observer; o != nil {
+		r.observeAwaitedFetches()
 		o.Ticked(ticks)
 	}
 	r.out.ready.resetGrowth()

@@ -18,7 +18,7 @@ import (
 // Program tests your own storage, loop and transport around a Node or RawNode. It runs your real
 // members in virtual time, on a network and disks in memory. Simulated clients send requests during
 // kills, power failures, partitions, slow links and disks, interrupted snapshots, and membership
-// changes. [The manual] has a complete example.
+// changes. With raft.Config.BackgroundFetch, it also delays fetches. [The manual] has a complete example.
 //
 // A run fails if a member breaks the contract that [Watch] checks, if the responses are not
 // linearizable, or if the cluster does not recover after a fault.
@@ -181,6 +181,7 @@ func (p Program) untested(c program.Coverage, n int) (gaps []string) {
 	add(c.Watched > 0 && c.Snapshots == 0, "snapshots, because no snapshot was ever sent; compact the log about every 20 entries")
 	add(c.OnFS == 0, "syncs, because no file is on Server.FS")
 	add(c.OnFS > 0 && p.SyncTime == 0, "slow disks, because SyncTime is 0")
+	add(c.WithoutFetches > 0, "slow reads of the Storage, because Config.BackgroundFetch is not set")
 	add(c.Reads == 0, "reads, because Process.Query is nil")
 	add(c.Linearizable == 0, "the responses, because the Workload has no Model")
 	add(c.Linearizable > 0 && c.Linearizable < n, "the responses of %d runs, because checking them took over ten seconds", n-c.Linearizable)

@@ -33,6 +33,7 @@ func TestProgramSaysWhatItHasNotTested(t *testing.T) {
 		"^$":                        func(*program.Coverage) {},
 		"no snapshot was ever sent": func(c *program.Coverage) { c.Snapshots = 0 },
 		"^the contract":             func(c *program.Coverage) { c.Watched = 0 },
+		"^slow reads":               func(c *program.Coverage) { c.WithoutFetches = 2 },
 		"^syncs":                    func(c *program.Coverage) { c.OnFS = 0 },
 		"^the responses of 1 runs":  func(c *program.Coverage) { c.Linearizable = 1 },
 	} {

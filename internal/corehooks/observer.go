@@ -23,6 +23,8 @@ type Start struct {
 	ConfState    *raftpb.ConfState
 	Applied      uint64
 	ElectionTick int
+	// BackgroundFetch is that of raft.Config.
+	BackgroundFetch bool
 }
 
 // Ready has the fields of raft.Ready that an Observer needs.
@@ -38,9 +40,29 @@ type Ready struct {
 	Leads bool
 }
 
-// An Observer sees what passes between one member and its caller. It must change none of it. Except
-// for AckQueued, the member calls one method at a time, and the method may read the Storage.
+// FetchResult has the parts of raft.FetchResult that an Observer needs.
+type FetchResult struct {
+	For           uint64
+	WantsSnapshot bool
+	Snapshot      *raftpb.Snapshot
+	Err           error
+}
+
+// SlowReads delays the fetches of a member, in the places where its caller holds no lock or need
+// not wait.
+type SlowReads interface {
+	// HoldsFetches reports whether TakeFetches must hold back the fetches for followers.
+	HoldsFetches() bool
+	// DelayFetched is called by a goroutine of a Node that has done a Fetch, before it passes on
+	// the result. It must return when stop is closed.
+	DelayFetched(stop <-chan struct{})
+}
+
+// An Observer sees what passes between one member and its caller. It must change none of it, and
+// delay only fetches. Except for AckQueued and DelayFetched, the member calls one method at a time,
+// and the method may read the Storage.
 type Observer interface {
+	SlowReads
 	// Resumed gives the applied index at which the member continues.
 	Resumed(applied uint64)
 	// Bootstrapped gives the first entries of a new cluster.
@@ -72,6 +94,13 @@ type Observer interface {
 	ConfChanged(change raftpb.ConfChangeI, result *raftpb.ConfState)
 	// SnapshotReported follows a call of ReportSnapshot.
 	SnapshotReported(to uint64)
+	// FetchesAwaited precedes Ticked, with Config.BackgroundFetch. It gives Fetch.For of each
+	// result that the member needs, whether or not the caller has taken the Fetch.
+	FetchesAwaited(members []uint64)
+	// FetchesTaken says that the caller has called TakeFetches.
+	FetchesTaken()
+	// Fetched is called before the member acts on the result of a Fetch.
+	Fetched(FetchResult)
 	// Stopped gives the fatal error of the member.
 	Stopped(err error)
 }

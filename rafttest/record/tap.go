@@ -25,11 +25,16 @@ func bypassForWatch(cfg *raft.Config) {
 		storage, observe := cfg.Storage, carrier.Observe
 		carrier.Observe = func(s corehooks.Start) corehooks.Observer {
 			s.Storage = storage
-			return observe(s)
+			return unheld{observe(s)}
 		}
 		cfg.Logger = slog.New(carrier)
 	}
 }
+
+// unheld keeps rafttest.Program from holding back fetches. A replay would return them earlier.
+type unheld struct{ corehooks.Observer }
+
+func (unheld) HoldsFetches() bool { return false }
 
 func (t tap) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	hs, cs, err := t.storage.InitialState()

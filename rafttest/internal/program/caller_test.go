@@ -26,7 +26,7 @@ import (
 type caller struct {
 	program.Server
 	quirks []string
-	node   *raft.Node
+	node   node
 	disk   *raftlog.Log
 	log    *raftlog.Group
 	// syncs lets quirks drop the syncs of the log.
@@ -40,6 +40,8 @@ type caller struct {
 
 	conf                *raftpb.ConfState
 	applied, snapshotAt uint64
+	// replayTo is the commit index at start.
+	replayTo uint64
 
 	mu     sync.Mutex
 	counts map[string]int
@@ -51,7 +53,11 @@ func (c *caller) has(quirk string) bool { return slices.Contains(c.quirks, quirk
 func callerWith(logger *slog.Logger, quirks ...string) program.Config {
 	return program.Config{Workload: counters(), Seed: 2, Start: func(s program.Server) (program.Process, error) {
 		c := &caller{Server: s, quirks: quirks, queues: map[uint64]chan *raftpb.Message{}, counts: map[string]int{}}
-		return program.Process{Do: c.do, Query: c.query, Add: c.add, Remove: c.remove, Closer: c}, c.start(logger)
+		process := program.Process{Do: c.do, Query: c.query, Add: c.add, Remove: c.remove, Closer: c}
+		if c.has("RawNode") {
+			process.Query = nil
+		}
+		return process, c.start(logger)
 	}}
 }
 
@@ -77,6 +83,7 @@ func (c *caller) start(logger *slog.Logger) (err error) {
 	snapshot, _ := c.log.Snapshot() // there may be none
 	c.restore(snapshot)
 	cfg := &raft.Config{ID: c.ID, Storage: c.log, Applied: c.applied, Logger: logger, FollowerCommit: c.has("followers commit")}
+	cfg.BackgroundFetch = c.has("BackgroundFetch") || c.has("RawNode")
 	if c.has("no Applied") {
 		cfg.Applied = 0
 	}
@@ -87,9 +94,17 @@ func (c *caller) start(logger *slog.Logger) (err error) {
 	for id := range c.Members {
 		peers = append(peers, raft.Peer{ID: id})
 	}
-	if hs, _, _ := c.log.InitialState(); hs.GetTerm() > 0 || c.Join && !c.has("a joiner bootstraps") {
+	hs, _, _ := c.log.InitialState()
+	c.replayTo = hs.GetCommit()
+	if hs.GetTerm() > 0 || c.Join && !c.has("a joiner bootstraps") {
+		peers = nil
+	}
+	switch {
+	case c.has("RawNode"):
+		c.node, err = startRawNode(c, cfg, peers)
+	case peers == nil:
 		c.node, err = raft.RestartNode(cfg)
-	} else {
+	default:
 		c.node, err = raft.StartNode(cfg, peers)
 	}
 	if err != nil {
@@ -124,6 +139,9 @@ func (c *caller) loop() {
 	for ticks := time.Tick(interval); ; {
 		select {
 		case <-ticks:
+			if c.has("expects a replay within a tick") && c.applied < c.replayTo {
+				c.Fail(errors.New("the replay is late"))
+			}
 			c.node.Tick()
 		case rd, ok := <-c.node.Ready():
 			if !ok {

@@ -26,6 +26,7 @@ const (
 	sourceServer
 	sourceDisk
 	sourceLink
+	sourceFetch
 )
 
 func (c *clock) start(seed uint64) {

@@ -17,6 +17,7 @@
 //	judge.go     checks their answers
 //	traps.go     faults that wait for a moment
 //	episodes.go  the faults; snapshots.go and members.go have more
+//	fetches.go   slow reads
 //	recovery.go  the check after each episode
 //	report.go    the timeline, and the text of a failure
 package program
@@ -88,6 +89,8 @@ type Coverage struct {
 	Joins, Removals int
 	// These count runs: those under Server.Watch, with files on Server.FS, and with a history that a model has accepted.
 	Watched, OnFS, Linearizable int
+	// WithoutFetches counts the watched runs in which no member has Config.BackgroundFetch.
+	WithoutFetches int
 }
 
 // Add adds the counts of another run.
@@ -101,6 +104,7 @@ func (c *Coverage) Add(other Coverage) {
 	c.Watched += other.Watched
 	c.OnFS += other.OnFS
 	c.Linearizable += other.Linearizable
+	c.WithoutFetches += other.WithoutFetches
 }
 
 // run is one seed. The driver is the goroutine that performs its episodes.
@@ -115,6 +119,8 @@ type run struct {
 	goroutines sync.WaitGroup
 	// beats grows while virtual time passes.
 	beats atomic.Int64
+	// slowReads is set from the start of an episode until the cluster must make progress.
+	slowReads atomic.Bool
 
 	clock   clock
 	net     network
@@ -162,6 +168,9 @@ func (r *run) drive() {
 			r.perform(episodes[i])
 		}
 	}
+	if r.habits.fetches && r.ctx.Err() == nil {
+		r.perform((*run).overtakeFetch)
+	}
 	r.cancel()
 	r.net.heal()
 	r.goroutines.Wait()
@@ -172,6 +181,7 @@ func (r *run) drive() {
 func (r *run) perform(episode func(*run)) {
 	r.clock.sleepToSlot(r.ctx, r.clock.units(1), sourceDriver)
 	r.stopClients = r.startClients()
+	r.slowReads.Store(true)
 	episode(r)
 	r.endFaults()
 	r.pause(0.25)

@@ -96,6 +96,7 @@ func TestProgramPassesCorrectCallers(t *testing.T) {
 				require.True(t, result.Failure == nil, "seed %d: %v", cfg.Seed, result.Failure)
 				assert.Greater(t, min(result.Writes, result.Reads, 10*result.Crashes), 30)
 				assert.Equal(t, 1, result.Joins*result.Linearizable)
+				assert.Equal(t, result.Watched, result.WithoutFetches)
 				if tt.members >= 3 && result.Watched > 0 {
 					assert.Positive(t, result.Snapshots)
 				}

@@ -24,6 +24,8 @@ type habits struct {
 	followersWrite, followersRead bool
 	// keepsLog is set if many writes have caused no compaction.
 	keepsLog bool
+	// fetches is set if any member has Config.BackgroundFetch.
+	fetches bool
 }
 
 // warmUp checks that the program works without faults, and learns its habits.
@@ -48,6 +50,10 @@ func (r *run) warmUp() {
 	if len(r.servers) > 1 && !r.net.dialed.Load() {
 		r.fail(rule.Setup.Findingf("the members do not use Server.Dial, so no fault of the network would reach them"))
 	}
+	r.habits.fetches = slices.ContainsFunc(r.servers, func(s *server) bool { return s.status().Fetches })
+	if r.habits.watched && !r.habits.fetches {
+		r.journal.count(func(c *Coverage) { c.WithoutFetches = 1 })
+	}
 	r.watch.ForgetLosses()
 	writes, reads := r.tryAll(r.servers)
 	r.habits.learnedAt = r.clock.now()
@@ -71,6 +77,7 @@ func (r *run) measureElectionTimeout(s *server) {
 // endFaults repairs the network and the disks, and lets all members start.
 func (r *run) endFaults() {
 	r.traps.set(nil, nil)
+	r.slowReads.Store(false)
 	r.repair()
 }
 
@@ -82,6 +89,7 @@ func (r *run) repair() {
 	for _, s := range r.servers {
 		s.off.Store(false)
 		s.slowDisk.Store(false)
+		s.readsHang.Store(false)
 	}
 }
 
@@ -91,6 +99,7 @@ func (r *run) requireRecovery() { r.requireProgress(rule.Recovery, "after the la
 // absent may name a member that the others cannot reach.
 func (r *run) requireProgress(broken rule.Rule, when string, absent *server) {
 	r.stopClients()
+	r.slowReads.Store(false)
 	began := time.Now()
 	var halfway map[uint64]watch.Status
 	for pause := 0.25; r.ctx.Err() == nil; pause = min(2*pause, 8) {

@@ -27,6 +27,7 @@ const (
 	ApplyConfChanges Rule = "ApplyConfChanges"
 	ReadOnlyData     Rule = "ReadOnlyData"
 	KeepRunning      Rule = "KeepRunning"
+	FinishFetches    Rule = "FinishFetches"
 	ProposeOnce      Rule = "ProposeOnce"
 	AnswerAfterApply Rule = "AnswerAfterApply"
 	ReadAfterIndex   Rule = "ReadAfterIndex"
@@ -75,6 +76,7 @@ var Fixes = map[Rule]string{
 	ApplyConfChanges: "Call ApplyConfChange once for each committed EntryConfChange and EntryConfChangeV2, before you acknowledge it, also after a restart.",
 	ReadOnlyData:     "Use a new buffer for each proposal and each received message. Copy the contents of a Ready before you change them. In a Storage, copy any bytes that the database may reuse or unmap later.",
 	KeepRunning:      "Keep calling Tick and receiving Readys. Never wait for a peer or a client in the loop: drop a message if its queue is full.",
+	FinishFetches:    "Call TakeFetches each time before your loop waits. Pass the result of each Fetch to Fetched, also if the read has failed or the term has changed.",
 	ProposeOnce:      "After Propose has returned nil, neither repeat a command nor report it as dropped, unless ProposeIn proves its loss, or the state machine skips duplicates.",
 	AnswerAfterApply: "Acknowledge a write when its own entry is applied. Recognize it by an id that is unique across members and restarts.",
 	ReadAfterIndex:   "Call ReadIndex for each read, and wait until the state machine has applied that index, as Node.WaitApplied does.",

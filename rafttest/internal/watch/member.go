@@ -43,7 +43,8 @@ type member struct {
 	// editsChanges: the caller may edit or leave out changes, as raft.AppliedStorage describes.
 	editsChanges bool
 
-	signs signs
+	fetches fetches
+	signs   signs
 }
 
 // offer is a Ready that the caller may not have received yet.

@@ -16,6 +16,8 @@ type start struct {
 	// appliedGiven is set if the caller has told the core its applied index.
 	appliedGiven bool
 	electionTick int
+	// fetches is Config.BackgroundFetch.
+	fetches bool
 	// watchedFrom is the first term of which all the member's messages were seen.
 	watchedFrom uint64
 }
@@ -35,7 +37,7 @@ func (c *Cluster) start(s corehooks.Start, server Server) *member {
 	hs := s.HardState
 	m.start = start{
 		first: got.first, commit: max(hs.GetCommit(), max(got.first, 1)-1),
-		appliedGiven: reportsApplied || s.Applied > 0, electionTick: s.ElectionTick,
+		appliedGiven: reportsApplied || s.Applied > 0, electionTick: s.ElectionTick, fetches: s.BackgroundFetch,
 	}
 	m.writes.promised = durable{term: hs.GetTerm(), vote: hs.GetVote(), incarnation: hs.GetIncarnation(), last: got.last}
 

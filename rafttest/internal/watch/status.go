@@ -25,7 +25,7 @@ type signs struct {
 	origin *rule.Finding
 	// unreported has the receivers of the snapshots that wait for ReportSnapshot.
 	unreported map[uint64]bool
-	// uncovered: after the last compaction, the Storage had no snapshot of the removed entries.
+	// uncovered: the last result of Storage.Snapshot did not cover the compacted entries.
 	uncovered bool
 	// malformed is the error of the last call of Step, if it has refused the message as invalid.
 	malformed error
@@ -55,6 +55,8 @@ type Status struct {
 	Ticks, ElectionTick int
 	// Proposals counts the calls of Propose that have returned nil, and Returned those that were offered as committed.
 	Proposals, Returned int
+	// Fetches is Config.BackgroundFetch. Fetching is set if the member needed the result of a Fetch at its last tick.
+	Fetches, Fetching bool
 	// Stopped is the core's fatal error, or nil.
 	Stopped error
 
@@ -83,6 +85,7 @@ func (c *Cluster) Status(id uint64) Status {
 		Writing:  m.writes.count(m.writes.promisedMark) < len(m.writes.pending),
 		Applying: m.applying, Applied: m.applied, Committed: c.committed.last(), Conf: m.inForce.Config,
 		Ticks: m.signs.ticks, ElectionTick: m.start.electionTick, Proposals: m.signs.proposals, Returned: m.signs.returned, Stopped: m.signs.stopped,
+		Fetches: m.start.fetches, Fetching: len(m.fetches.awaited) > 0,
 		taken: m.signs.taken, orphans: m.signs.orphans, ackedMark: m.writes.promisedMark,
 		origin: m.signs.origin, oddStart: c.oddStart, repeated: c.committed.repeated,
 	}
@@ -178,6 +181,8 @@ func (m *member) suspectLoop(earlier Status) []rule.Finding {
 		f = m.finding(rule.AckEveryReady, "was asked to apply up to index %d, but has acknowledged only %d", m.applying, m.applied)
 	case m.signs.malformed != nil:
 		f = m.finding(rule.DeliverUnchanged, "refuses messages: %.200v", m.signs.malformed)
+	case m.suspectFetch(earlier.Ticks) != nil:
+		return m.suspectFetch(earlier.Ticks)
 	case len(m.inForce.Voters) == 0 && len(m.cluster.confs.spans) == 0:
 		f = m.finding(rule.SamePeers, "knows no voters: was the cluster bootstrapped?")
 	default:
@@ -229,7 +234,9 @@ func (c *Cluster) Suspects() (suspects []rule.Finding) {
 	}
 	ids := slices.Sorted(maps.Keys(c.members))
 	for _, id := range ids {
-		if m := c.members[id]; m.takenMark > 0 && m.writes.promisedMark == 0 && len(m.writes.pending) > 0 {
+		m := c.members[id]
+		suspects = append(suspects, m.suspectFetch(m.signs.ticks-longFetch*m.start.electionTick)...)
+		if m.takenMark > 0 && m.writes.promisedMark == 0 && len(m.writes.pending) > 0 {
 			suspects = append(suspects, m.finding(rule.AckEveryReady, "has acknowledged no write since its start"))
 		}
 	}

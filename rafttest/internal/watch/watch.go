@@ -11,6 +11,7 @@
 //	start.go      does so after a restart
 //	confs.go      configuration changes
 //	entries.go    checksums of entries and buffers
+//	fetches.go    the reads that a member leaves to its caller
 //	links.go      messages
 //	status.go     what a driver of faults may ask; suspects
 package watch
@@ -52,6 +53,7 @@ type breach struct {
 
 // A Server is the simulated server on which a member runs.
 type Server interface {
+	corehooks.SlowReads
 	// Crashed reports whether the process has crashed. Its goroutines may still run, but promise nothing.
 	Crashed() bool
 	// DiskClock returns a number that grows with each operation of the disk.
@@ -136,6 +138,8 @@ func (realServer) Crashed() bool                       { return false }
 func (realServer) DiskClock() uint64                   { return 0 }
 func (realServer) SyncedSince(uint64) (some, all bool) { return true, true }
 func (realServer) Notice(Event)                        {}
+func (realServer) HoldsFetches() bool                  { return false }
+func (realServer) DelayFetched(<-chan struct{})        {}
 
 func (c *Cluster) lock() { c.mu.Lock() }
 

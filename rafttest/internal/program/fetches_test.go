@@ -1,0 +1,74 @@
+package program_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/testing/tier"
+	"github.com/raft/raft/rafttest/internal/program"
+	"github.com/raft/raft/rafttest/internal/rule"
+)
+
+func TestProgramNamesADroppedFetch(t *testing.T) {
+	tier.LongWithRace(t)
+	for _, tt := range []struct{ quirk, want string }{
+		{"no TakeFetches", "TakeFetches was not called"},
+		{"drops some results", "Fetched has not got its result"},
+		{"drops failed results", `Fetch for member \d, but Fetched has not`}, // its reads fail only because they are held back
+		{"drops results of earlier terms", "Fetch of entries to apply, but Fetched has not"},
+	} {
+		t.Run(tt.quirk, func(t *testing.T) {
+			assert.Regexp(t, tt.want, requireFound(t, callerWith(nil, "RawNode", tt.quirk), rule.FinishFetches))
+		})
+	}
+}
+
+func TestProgramPassesCallersThatFetch(t *testing.T) {
+	for _, tt := range []struct {
+		quirks   string
+		syncTime time.Duration
+	}{
+		{"BackgroundFetch, a worker, separate acknowledgements", 2 * time.Millisecond},
+		{"RawNode, answers late, drops only needless results", 0},
+		{"RawNode, reads under its mutex", time.Millisecond},
+	} {
+		t.Run(tt.quirks, func(t *testing.T) {
+			cfg := callerWith(nil, quirks(tt.quirks)...)
+			cfg.SyncTime = tt.syncTime
+			for _, cfg.Seed = range tier.Seeds(tier.Size(1, 20)) {
+				result := program.Run(t, cfg)
+				require.True(t, result.Failure == nil, "seed %d: %v", cfg.Seed, result.Failure)
+				assert.Positive(t, result.Snapshots)
+				assert.Zero(t, result.WithoutFetches)
+			}
+		})
+	}
+}
+
+func TestProgramSlowsAReplay(t *testing.T) {
+	tier.LongWithRace(t)
+	cfg := callerWith(nil, "BackgroundFetch", "expects a replay within a tick")
+	assert.Nil(t, program.Run(t, cfg).Failure, "without SyncTime, the disk takes no time")
+	cfg.SyncTime = time.Microsecond
+	assert.Regexp(t, "the replay is late", requireFound(t, cfg, rule.Recovery))
+}
+
+// With the option, Watch reads neither entries nor snapshots while a member runs.
+func TestProgramFindsOtherBugsOfCallersThatFetch(t *testing.T) {
+	tier.Long(t)
+	for quirk, want := range map[string]rule.Rule{
+		"Advance before the write":     rule.WriteBeforeAck,
+		"no Applied":                   rule.ResumeAtApplied,
+		"compacts beyond the snapshot": rule.CompactBehindSnapshot,
+		"no ReportSnapshot":            rule.ReportSnapshots,
+	} {
+		t.Run(quirk, func(t *testing.T) {
+			cfg := callerWith(nil, quirk, "BackgroundFetch")
+			cfg.SyncTime = time.Millisecond
+			requireFound(t, cfg, want)
+		})
+	}
+}
