@@ -21,8 +21,8 @@
 //
 // Below internal, package inmem measures consensus alone, durable replicated state machines with a
 // log on disk, and store the key-value store and etcd. Package stack joins the cores with their logs
-// and transports. Package child gives each of their members a
-// process. Package measure runs the rounds, and makes the tables and the plot. Package mixed tests
+// and transports. Package child gives each of their members a process. Package coldlog gives the cores a log that
+// is slow to read. Package measure runs the rounds, and makes the tables and the plot. Package mixed tests
 // clusters of this library and etcd's raft together.
 package main
 
@@ -40,6 +40,7 @@ import (
 	"strings"
 
 	"github.com/raft/raft/compare/internal/child"
+	"github.com/raft/raft/compare/internal/coldlog"
 	"github.com/raft/raft/compare/internal/durable"
 	"github.com/raft/raft/compare/internal/inmem"
 	"github.com/raft/raft/compare/internal/measure"
@@ -78,6 +79,7 @@ func kinds(dir string) []kind {
 		{"overload", durable.Overload(dir), durable.OverloadSettings() + below},
 		{"store", store.Requests(dir), store.Settings() + below},
 		{"stack", durable.Stacks(dir), durable.StackSettings() + below},
+		{"coldlog", coldlog.Cases, coldlog.Settings()},
 		{"core", inmem.Core, inmem.Settings()},
 		{"node", inmem.Node, inmem.Settings()},
 		{"reads", inmem.Reads, inmem.Settings()},
