@@ -38,8 +38,8 @@ type launch struct {
 	returned chan struct{}
 	node     *node
 	err      error
-	// syncTime is the duration of each sync.
-	syncTime, syncs atomic.Int64
+	// syncTime is the duration of each sync, and readTime of each read.
+	syncTime, syncs, readTime atomic.Int64
 }
 
 func inBubble(t *testing.T, test func(*testing.T, *bubble)) {
@@ -222,7 +222,7 @@ func (l *pipeListener) Close() error {
 
 func (l *pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
 
-// slowFS counts and delays the syncs of a launch.
+// slowFS counts and delays the syncs of a launch, and delays its reads.
 type slowFS struct {
 	raftlog.FS
 	launch *launch
@@ -239,6 +239,11 @@ func (fs slowFS) Open(name string, create bool) (raftlog.File, error) {
 type slowFile struct {
 	raftlog.File
 	launch *launch
+}
+
+func (f slowFile) ReadAt(p []byte, offset int64) (int, error) {
+	time.Sleep(time.Duration(f.launch.readTime.Load()))
+	return f.File.ReadAt(p, offset)
 }
 
 func (f slowFile) Sync() error {

@@ -53,6 +53,30 @@ func TestWritesOverlap(t *testing.T) {
 	})
 }
 
+func TestWritesGoOnWhileFollowerCatchesUp(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *bubble) {
+		const readTime = 2 * time.Second // longer than an election timeout
+		b.adjust = func(cfg *config) { cfg.logOptions.CacheSize = 1 }
+		leader := b.startAll()
+		b.stop(3)
+		b.put(1, "missed")
+		b.put(1, "also missed")
+		b.launches[1].readTime.Store(int64(readTime))
+		before := leader.raft.Status()
+		b.launch(3, false, 1, 2, 3)
+		returned := time.Now()
+		for b.node(3).raft.Status().Applied < before.LastIndex {
+			require.Less(t, time.Since(returned), time.Minute, "member 3 does not catch up")
+			began := time.Now()
+			b.put(1, "key")
+			require.Zero(t, time.Since(began))
+			time.Sleep(5 * tick)
+		}
+		assert.GreaterOrEqual(t, time.Since(returned), readTime, "the entries came from the disk")
+		assert.Equal(t, before.Term, leader.raft.Status().Term)
+	})
+}
+
 func TestMembershipChangeWaitsForItsCommitIndex(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bubble) {
 		leader := b.startAll()

@@ -155,6 +155,7 @@ func (c change) leavesMajority(s raft.Status) bool {
 
 // isAlive requires that a member has stored an entry since the request began, and still answers.
 // A dead member keeps its Match, and RecentActive for up to an election timeout.
+// Status.PeerSilence would not do: a member whose disk hangs or is full still responds to heartbeats.
 func (c change) isAlive(p raft.PeerStatus) bool {
 	return p.Match > c.began && p.RecentActive
 }

@@ -48,6 +48,16 @@ func TestRemovalKeepsAMajority(t *testing.T) {
 	})
 }
 
+func TestMemberWithHangingDiskIsNotAlive(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *bubble) {
+		leader := b.startAll()
+		b.launches[3].syncTime.Store(int64(3 * requestTimeout))
+		require.Error(t, leader.removeMember(b.request(), 2))
+		assert.LessOrEqual(t, leader.raft.Status().PeerSilence[3], uint64(1), "it responds to heartbeats")
+		b.put(1, "the majority is intact")
+	})
+}
+
 func TestRemovalEndsAHangingAddition(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bubble) {
 		leader := b.startAll()

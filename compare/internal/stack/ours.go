@@ -72,7 +72,9 @@ func Ours(cfg Config) (Member, error) {
 	for _, id := range slices.Sorted(maps.Keys(cfg.Members)) {
 		peers = append(peers, raft.Peer{ID: id})
 	}
-	n.raft, err = raft.StartNode(&raft.Config{ID: cfg.ID, Storage: n.log, Yield: runtime.Gosched, FollowerCommit: true}, peers)
+	n.raft, err = raft.StartNode(&raft.Config{
+		ID: cfg.ID, Storage: n.log, Yield: runtime.Gosched, FollowerCommit: true, BackgroundFetch: true,
+	}, peers)
 	if err != nil {
 		return nil, err
 	}
