@@ -2,6 +2,7 @@ package program_test
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -55,6 +56,14 @@ func (n *rawNode) input(call func() error) error {
 	defer n.mu.Unlock()
 	if n.stopped {
 		return raft.ErrStopped
+	}
+	if n.caller.has("expects fetches at once") {
+		for _, f := range n.rn.TakeFetches() { // the last input has taken all that it caused
+			if f.For != raft.None {
+				n.caller.Fail(errors.New("a fetch was held back"))
+			}
+			n.fetch(f)
+		}
 	}
 	result := call()
 	if !n.caller.has("no TakeFetches") {

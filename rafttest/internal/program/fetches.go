@@ -11,7 +11,7 @@ import "time"
 func (p *process) HoldsFetches() bool {
 	s, r := p.server, p.server.run
 	slot := r.clock.now() / r.clock.units(0.5)
-	return r.slowReads.Load() && (s.readsHang.Load() || r.clock.hash(sourceFetch, s.id, uint64(slot))%3 == 0)
+	return r.slowReads.Load() && r.clock.hash(sourceFetch, s.id, uint64(slot))%3 == 0
 }
 
 // DelayFetched delays half of the results of a Node during faults, by up to an election timeout. It needs SyncTime,
@@ -24,22 +24,5 @@ func (p *process) DelayFetched(stop <-chan struct{}) {
 	select {
 	case <-stop:
 	case <-time.After(r.clock.draw(r.clock.units(1), sourceFetch, s.id)):
-	}
-}
-
-// overtakeFetch lets the leader compact the entries that it is about to read for a follower, so that the read fails.
-func (r *run) overtakeFetch() {
-	r.stopClients()
-	leader, s := r.leader(), r.follower()
-	if !r.canSpare(s) {
-		return
-	}
-	r.note("the reads of member %d for its followers hang", leader.id)
-	leader.readsHang.Store(true)
-	s.switchOff(killed)
-	r.burst(leader, 2, r.timeout())
-	s.off.Store(false)
-	if r.await(4, func() bool { return leader.status().Fetching }) {
-		r.outrun(s)
 	}
 }

@@ -17,7 +17,7 @@ func TestProgramNamesADroppedFetch(t *testing.T) {
 	for _, tt := range []struct{ quirk, want string }{
 		{"no TakeFetches", "TakeFetches was not called"},
 		{"drops some results", "Fetched has not got its result"},
-		{"drops failed results", `Fetch for member \d, but Fetched has not`}, // its reads fail only because they are held back
+		{"drops failed results", `Fetch for member \d, but Fetched has not`},
 		{"drops results of earlier terms", "Fetch of entries to apply, but Fetched has not"},
 	} {
 		t.Run(tt.quirk, func(t *testing.T) {
@@ -46,6 +46,11 @@ func TestProgramPassesCallersThatFetch(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestProgramHoldsBackFetches(t *testing.T) {
+	tier.LongWithRace(t)
+	assert.Regexp(t, "a fetch was held back", requireFound(t, callerWith(nil, "RawNode", "expects fetches at once"), rule.Recovery))
 }
 
 func TestProgramSlowsAReplay(t *testing.T) {

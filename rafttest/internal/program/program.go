@@ -168,9 +168,6 @@ func (r *run) drive() {
 			r.perform(episodes[i])
 		}
 	}
-	if r.habits.fetches && r.ctx.Err() == nil {
-		r.perform((*run).overtakeFetch)
-	}
 	r.cancel()
 	r.net.heal()
 	r.goroutines.Wait()

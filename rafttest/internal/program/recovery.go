@@ -24,8 +24,6 @@ type habits struct {
 	followersWrite, followersRead bool
 	// keepsLog is set if many writes have caused no compaction.
 	keepsLog bool
-	// fetches is set if any member has Config.BackgroundFetch.
-	fetches bool
 }
 
 // warmUp checks that the program works without faults, and learns its habits.
@@ -50,8 +48,8 @@ func (r *run) warmUp() {
 	if len(r.servers) > 1 && !r.net.dialed.Load() {
 		r.fail(rule.Setup.Findingf("the members do not use Server.Dial, so no fault of the network would reach them"))
 	}
-	r.habits.fetches = slices.ContainsFunc(r.servers, func(s *server) bool { return s.status().Fetches })
-	if r.habits.watched && !r.habits.fetches {
+	fetches := slices.ContainsFunc(r.servers, func(s *server) bool { return s.status().Fetches })
+	if r.habits.watched && !fetches {
 		r.journal.count(func(c *Coverage) { c.WithoutFetches = 1 })
 	}
 	r.watch.ForgetLosses()
@@ -89,7 +87,6 @@ func (r *run) repair() {
 	for _, s := range r.servers {
 		s.off.Store(false)
 		s.slowDisk.Store(false)
-		s.readsHang.Store(false)
 	}
 }
 

@@ -30,8 +30,6 @@ type server struct {
 	// leaving is set when the member's removal begins. From then on, it may stop by itself.
 	leaving  atomic.Bool
 	slowDisk atomic.Bool
-	// readsHang holds back all fetches for followers.
-	readsHang atomic.Bool
 }
 
 // process is one call of Config.Start. It implements watch.Server.

@@ -55,8 +55,8 @@ type Status struct {
 	Ticks, ElectionTick int
 	// Proposals counts the calls of Propose that have returned nil, and Returned those that were offered as committed.
 	Proposals, Returned int
-	// Fetches is Config.BackgroundFetch. Fetching is set if the member needed the result of a Fetch at its last tick.
-	Fetches, Fetching bool
+	// Fetches is Config.BackgroundFetch.
+	Fetches bool
 	// Stopped is the core's fatal error, or nil.
 	Stopped error
 
@@ -85,8 +85,8 @@ func (c *Cluster) Status(id uint64) Status {
 		Writing:  m.writes.count(m.writes.promisedMark) < len(m.writes.pending),
 		Applying: m.applying, Applied: m.applied, Committed: c.committed.last(), Conf: m.inForce.Config,
 		Ticks: m.signs.ticks, ElectionTick: m.start.electionTick, Proposals: m.signs.proposals, Returned: m.signs.returned, Stopped: m.signs.stopped,
-		Fetches: m.start.fetches, Fetching: len(m.fetches.awaited) > 0,
-		taken: m.signs.taken, orphans: m.signs.orphans, ackedMark: m.writes.promisedMark,
+		Fetches: m.start.fetches,
+		taken:   m.signs.taken, orphans: m.signs.orphans, ackedMark: m.writes.promisedMark,
 		origin: m.signs.origin, oddStart: c.oddStart, repeated: c.committed.repeated,
 	}
 }
