@@ -31,6 +31,7 @@ func (e *env) setConfig(a *args) error {
 		*field = a.value(name, *field)
 	}
 	for name, field := range map[string]*bool{
+		"background-fetch":             &c.BackgroundFetch,
 		"follower-commit":              &c.FollowerCommit,
 		"lease-reads":                  &c.LeaseReads,
 		"disable-pre-vote":             &c.DisablePreVote,

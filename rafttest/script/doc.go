@@ -55,6 +55,16 @@
 //	ack-append id [mark]            store, then AckAppend
 //	ack-apply id [index]            apply the entries of taken Readys, up to an index, and AckApply
 //
+// # Fetches
+//
+// With the option background-fetch, stabilize and wait answer each new Fetch at once. These commands
+// let a read take time:
+//
+//	take-fetches id                 take the new fetches, and print their numbers
+//	do-fetch id n                   read the disk for fetch n, and keep the result
+//	fetched id n [failure]          give the member that result, or an error; without do-fetch, the
+//	                                disk is read now
+//
 // # The network
 //
 // A link is 1->2, 1->*, *->2 or *. Messages of a link are delivered in the order of sending. When a
@@ -85,5 +95,5 @@
 // election-tick=n, heartbeat-tick=n, max-size-per-msg=n, max-uncommitted-size=n,
 // max-inflight-msgs=n, max-pending-reads=n, max-committed-size-per-ready=n,
 // lease-reads, lease-drift-ticks=n, disable-pre-vote, disable-check-quorum,
-// disable-step-down-on-removal, disable-proposal-forwarding.
+// disable-step-down-on-removal, disable-proposal-forwarding, background-fetch.
 package script

@@ -174,6 +174,8 @@ type member struct {
 	// applying are the entries that were handed out to be applied, and are not applied yet.
 	applying []*raftpb.Entry
 	machine  machine
+	// fetches are those that "take-fetches" has taken since the last start. An answered one is nil.
+	fetches []*openFetch
 }
 
 // role is the part of a member's state whose changes are printed by env.note.
@@ -208,7 +210,7 @@ func (m *member) start() error {
 	if snap, err := m.storage.Snapshot(); err == nil {
 		m.machine.restore(snap)
 	}
-	m.taken, m.applying = nil, nil
+	m.taken, m.applying, m.fetches = nil, nil, nil
 	cfg := m.config
 	cfg.ID = m.id
 	cfg.Storage = m.storage

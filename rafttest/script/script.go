@@ -132,6 +132,10 @@ var commands = map[string]func(*env, *args) error{
 	"ack-append": (*env).ackAppend,
 	"ack-apply":  (*env).ackApply,
 
+	"take-fetches": (*env).takeFetches,
+	"do-fetch":     (*env).doFetch,
+	"fetched":      (*env).fetched,
+
 	"deliver":   func(e *env, a *args) error { return e.pick("deliver", a) },
 	"drop":      func(e *env, a *args) error { return e.pick("drop", a) },
 	"duplicate": func(e *env, a *args) error { return e.pick("duplicate", a) },

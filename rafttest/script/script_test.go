@@ -44,6 +44,7 @@ func TestInvalidCommandsFailScript(t *testing.T) {
 		{"an unknown type", []string{"members 2", "deliver 1->2 MsgVotes"}, "there is no message type MsgVotes"},
 		{"an invalid change", []string{"members 2", "conf-change 1 x3"}, `"x3" is not a change`},
 		{"no changes", []string{"members 2", "conf-change 1"}, "it has 0 changes"},
+		{"an unknown fetch", []string{"members 1", "fetched 1 1"}, "member 1 has no open fetch 1"},
 		{"a restart of a running member", []string{"members 2", "restart 1"}, "there is no member 1 that is down"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
