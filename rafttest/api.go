@@ -36,8 +36,8 @@ import (
 //	LeaseReads, DisablePreVote, DisableCheckQuorum, DisableForwarding bool
 //	LeaseDriftTicks                                                   int
 //
-//	// FollowerCommit means the same as in raft.Config.
-//	FollowerCommit bool
+//	// FollowerCommit and BackgroundFetch mean the same as in raft.Config.
+//	FollowerCommit, BackgroundFetch bool
 //
 //	// Advance: a member that has no pending work left calls RawNode.Advance instead of AckAppend or
 //	// AckApply.
@@ -213,6 +213,8 @@ const Many = explore.Many
 //     messages.
 //   - Committed entries are applied at once. With SlowApply, configuration changes are applied at
 //     any time.
+//   - With Setup.BackgroundFetch, a fetch reads the disk at any time, and its result arrives at any
+//     later time. It may also fail, which counts as one of Budget.Crashes.
 //   - Responses that are too late to have any effect are delivered at once.
 //   - A request for a pre-vote, or its response, is not sent again while the same message is on its
 //     way, unless the sender's state has changed.

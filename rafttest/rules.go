@@ -93,6 +93,10 @@ const (
 	BoundProposals Rule = cluster.BoundProposals
 	// Limits: message sizes, in-flight appends and queues stay within the limits set in raft.Config.
 	Limits Rule = cluster.Limits
+	// BackgroundFetches: with Setup.BackgroundFetch, a running member reads no snapshot itself, and no
+	// entries except uncommitted ones when it is elected or commits them. A failed fetch stops the
+	// member if it still needs the result, and only then.
+	BackgroundFetches Rule = cluster.BackgroundFetches
 	// Invariants: RawNode.CheckInvariants finds no fault.
 	Invariants Rule = cluster.Invariants
 	// NoPanic: no code panics.

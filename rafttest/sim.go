@@ -150,6 +150,11 @@ type Faults struct {
 	// 0, the simulator may add a final phase in which every write takes about an election timeout or
 	// longer, to check that the cluster can still keep and elect a leader.
 	SlowDisk, SlowApply time.Duration
+	// SlowRead is the mean time to read entries or a snapshot. With Setup.BackgroundFetch, the result of
+	// a fetch arrives that much later, so results may overtake each other. A read that a member makes
+	// itself suspends the member. ReadError is the probability that a fetch fails.
+	SlowRead  time.Duration
+	ReadError float64
 	// WriteError makes a write fail, which stops the member. LoseDisk destroys a disk. CorruptDisk
 	// corrupts one entry on a disk.
 	WriteError, LoseDisk, CorruptDisk float64

@@ -19,8 +19,8 @@ var typicalRates = rafttest.Faults{
 	Drop: 0.1, Duplicate: 0.05, Reorder: 0.1, Late: 0.01,
 	Delay: 5 * time.Millisecond, Uneven: true, SnapshotLoss: 0.2, Partition: 1, Flap: 1,
 	Crash: 1, CrashLoop: 0.3, CrashAll: 0.3, CrashMidway: 0.01, Pause: 1, OtherOptions: 0.3,
-	SlowDisk: 10 * time.Millisecond, SlowApply: 10 * time.Millisecond,
-	WriteError: 0.3, LoseDisk: 0.2, CorruptDisk: 0.2,
+	SlowDisk: 10 * time.Millisecond, SlowApply: 10 * time.Millisecond, SlowRead: 30 * time.Millisecond,
+	ReadError: 0.05, WriteError: 0.3, LoseDisk: 0.2, CorruptDisk: 0.2,
 	Drift: 0.1, Burst: 1, Starve: 1, TickPairs: 0.5,
 	Change: 5, Transfer: 2, Compact: 5, Poke: 1, DropEpoch: true,
 }

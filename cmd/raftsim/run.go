@@ -36,6 +36,7 @@ The result is the same on any number of cores. The faults are
   drop-epoch (only if named)                                               of transports
   crash crash-loop crash-all crash-midway pause other-options              of processes
   slow-disk slow-apply write-error lose-disk corrupt-disk                  of disks
+  slow-read read-error                                                     of reads
   drift burst starve tick-pairs                                            of clocks
   change transfer compact poke                                             by operators
 `

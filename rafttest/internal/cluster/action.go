@@ -82,6 +82,14 @@ const (
 	ActRemember
 	// ActCommitKnown calls the hook CommitKnown with the last index that was committed before the term of Member.
 	ActCommitKnown
+	// ActFetch reads the disk of Member for one of its open fetches, and keeps the result. Target is the
+	// follower that needs the result, or 0 for entries to apply. N is the number of older open fetches
+	// with the same Target.
+	ActFetch
+	// ActFetched gives Member the result of such a fetch. It first reads the disk, unless ActFetch did.
+	ActFetched
+	// ActFetchFailed gives Member an error instead. This stops the member if it still needs the result.
+	ActFetchFailed
 )
 
 // Action is an event of a cluster. A run depends only on the cluster's Setup and the actions.
@@ -238,7 +246,7 @@ func (s *Selector) gap(m *raftpb.Message) int {
 func gap(a, b uint64) int { return int(min(max(a, b)-min(a, b), 1<<20)) }
 
 // PossibleActions returns actions that may have an effect now: deliveries, writes, applied batches,
-// crashes and restarts. If timeouts is set, the list also includes ActTimeout.
+// results of fetches, crashes and restarts. If timeouts is set, the list also includes ActTimeout.
 func (c *Cluster) PossibleActions(timeouts bool) []Action {
 	var list []Action
 	for _, p := range c.InFlight {
@@ -260,6 +268,9 @@ func (c *Cluster) PossibleActions(timeouts bool) []Action {
 		}
 		if len(m.Batches) > 0 {
 			list = append(list, Action{Kind: ActApply, Member: m.ID})
+		}
+		for i := range m.Fetches {
+			list = append(list, m.FetchAction(ActFetched, i))
 		}
 		list = append(list, Action{Kind: ActCrash, Member: m.ID})
 	}

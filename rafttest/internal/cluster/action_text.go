@@ -19,6 +19,7 @@ var actionNames = [...]string{
 	ActSnapshotDone: "snapshot-done", ActSnapshotFailed: "snapshot-failed",
 	ActStepDown: "step-down", ActWithdraw: "withdraw", ActPermitAll: "permit-all", ActExcuseDisk: "excuse-disk",
 	ActProlongTransfer: "prolong-transfer", ActRemember: "remember", ActCommitKnown: "commit-known",
+	ActFetch: "fetch", ActFetched: "fetched", ActFetchFailed: "fetch-failed",
 }
 
 // String returns the name of the kind in the text of a schedule.

@@ -66,6 +66,7 @@ const invariantsEvery = 32
 func (c *Cluster) checkMember(m *Member) {
 	s, was := m.Node.BasicStatus(), &m.seen.status
 	m.seen.looks++
+	c.checkOwnReads(m, &s, was)
 	if c.thorough || m.seen.looks%invariantsEvery == 0 {
 		c.checkWholeState(m, m.Disk.Last()+1)
 	}
@@ -97,9 +98,11 @@ func (c *Cluster) checkMember(m *Member) {
 // its log with checkTerms.
 func (c *Cluster) checkWholeState(m *Member, index uint64) {
 	c.Mark(marks.InvariantsChecked)
+	reads, unchecked := m.Disk.Reads, m.Disk.unchecked
 	if err := m.Node.CheckInvariants(); err != nil {
 		c.broken(Invariants, m, "%v", err)
 	}
+	m.Disk.Reads, m.Disk.unchecked = reads, unchecked // the reads of a check do not count
 	c.checkTerms(m, index)
 }
 

@@ -199,6 +199,9 @@ func (c *Cluster) checkAppend(m *Member, msg *raftpb.Message) {
 			c.brokenBy(LogMatching, m, msg, "it sends entry %d as number %d of an append with prevLogIndex %d", e.GetIndex(), i+1, msg.Index)
 		}
 	}
+	if c.doing == ActFetched {
+		c.checkFetchedAppend(m, msg)
+	}
 	if n := len(msg.Entries); n > 1 && uint64(raftpb.EntriesSize(msg.Entries)) > c.Setup.MaxSizePerMsg {
 		c.brokenBy(Limits, m, msg, "it sends an append with %d entries of %d bytes; MaxSizePerMsg is %d", n, raftpb.EntriesSize(msg.Entries),
 			c.Setup.MaxSizePerMsg)

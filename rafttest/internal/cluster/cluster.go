@@ -4,8 +4,8 @@
 // random, package explore tries all possible actions, and package schedule repeats recorded ones.
 //
 // action.go defines the actions. cluster.go performs them, with start.go, clock.go, network.go,
-// disk.go, requests.go and ready.go. The checks (checks*.go) compare the member that an action has
-// changed with the history of the whole run (truth.go, history.go). They skip the other members, so
+// disk.go, fetch.go, requests.go and ready.go. The checks (checks*.go) compare the member that an action
+// has changed with the history of the whole run (truth.go, history.go). They skip the other members, so
 // that a check does not get slower as the run gets longer. rules.go lists the rules, recovery.go checks
 // that the cluster recovers after faults, and emptied.go decides which member may return with an empty
 // disk.
@@ -143,6 +143,8 @@ func (c *Cluster) perform(a *Action) (done bool) {
 	}
 	if m.Up() {
 		c.pump(m)
+	}
+	if m.Up() { // a corrupt entry may have stopped it meanwhile
 		c.checkMember(m)
 	}
 	return true
@@ -193,6 +195,8 @@ func (c *Cluster) actOnRunning(m *Member, a *Action) bool {
 		return c.finishWrites(m, int(a.N))
 	case ActApply:
 		return c.applyBatches(m, int(max(a.N, 1)))
+	case ActFetch, ActFetched, ActFetchFailed:
+		return c.actOnFetch(m, a)
 	case ActCrash:
 		c.stop(m, a.N)
 	case ActStop:

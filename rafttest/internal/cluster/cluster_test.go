@@ -115,6 +115,7 @@ func TestEveryActionHasText(t *testing.T) {
 		"tick 0 n:3":               {Kind: ActTick, N: 3},
 		"timeout 2":                {Kind: ActTimeout, Member: 2},
 		`read 2 op:3/17 data:"k "`: {Kind: ActRead, Member: 2, Data: append(Request{Client: 3, Number: 17}.AppendTo(nil), "k "...)},
+		"fetched 1 to:3 n:1":       {Kind: ActFetched, Member: 1, Target: 3, N: 1},
 		"transfer 1 to:3":          {Kind: ActTransfer, Member: 1, Target: 3},
 		"change 1 joint +4 ~5 -1":  {Kind: ActChange, Member: 1, Change: changeOf(raftpb.ConfChangeTransitionJointImplicit, "+4 ~5 -1")},
 		"change 1 auto":            {Kind: ActChange, Member: 1, Change: &raftpb.ConfChangeV2{}},

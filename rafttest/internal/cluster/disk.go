@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -24,6 +25,16 @@ type disk struct {
 	// corrupt is the index of a damaged entry, or 0.
 	corrupt uint64
 	Writes  []write
+	// Reads counts the member's own reads of entries and snapshots. unchecked describes those that
+	// checkOwnReads has not seen yet.
+	Reads     uint64
+	unchecked ownReads
+}
+
+// ownReads describes reads that a member has made itself, and so has waited for.
+type ownReads struct {
+	lowest   uint64 // the lowest index that was read, or 0
+	snapshot bool
 }
 
 type position struct{ Index, term uint64 }
@@ -165,11 +176,16 @@ func (d *disk) clone() *disk {
 	return &c
 }
 
+// fetch reads for a Fetch. That does not count as a read of the member.
+func (d *disk) fetch(f raft.Fetch) raft.FetchResult { return f.Do(new(*d)) }
+
 func (d *disk) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	return d.hard, d.LastSnapshot.GetMetadata().GetConfState(), nil
 }
 
 func (d *disk) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
+	d.Reads++
+	d.unchecked.lowest = min(lo, cmp.Or(d.unchecked.lowest, lo))
 	switch {
 	case lo <= d.Start.Index:
 		return nil, raft.ErrCompacted
@@ -206,6 +222,8 @@ func (d *disk) FirstIndex() (uint64, error) { return d.Start.Index + 1, nil }
 func (d *disk) LastIndex() (uint64, error)  { return d.Last(), nil }
 
 func (d *disk) Snapshot() (*raftpb.Snapshot, error) {
+	d.Reads++
+	d.unchecked.snapshot = true
 	if d.LastSnapshot == nil {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}

@@ -24,6 +24,9 @@ type Member struct {
 	Config  *raftpb.ConfState
 	// ackDue: the member has applied entries, and has not acknowledged them to the library yet.
 	ackDue bool
+	// Fetches are the open fetches, oldest first. fetchCount is the OpenFetch.Number of the latest one.
+	Fetches    []OpenFetch
+	fetchCount uint64
 
 	// Started: the member was started at least once.
 	// Removed: it was stopped because it was removed from the configuration.

@@ -100,6 +100,10 @@ const (
 	BoundProposals Rule = "bound proposals"
 	// Limits: message sizes, in-flight appends and queues stay within the limits set in raft.Config.
 	Limits Rule = "limits"
+	// BackgroundFetches: with Setup.BackgroundFetch, a running member reads no snapshot itself, and no
+	// entries except uncommitted ones when it is elected or commits them. A failed fetch stops the
+	// member if it still needs the result, and only then.
+	BackgroundFetches Rule = "background fetches"
 	// Invariants: RawNode.CheckInvariants finds no fault.
 	Invariants Rule = "invariants"
 	// NoPanic: no code panics.

@@ -27,8 +27,8 @@ type Setup struct {
 	LeaseReads, DisablePreVote, DisableCheckQuorum, DisableForwarding bool
 	LeaseDriftTicks                                                   int
 
-	// FollowerCommit means the same as in raft.Config.
-	FollowerCommit bool
+	// FollowerCommit and BackgroundFetch mean the same as in raft.Config.
+	FollowerCommit, BackgroundFetch bool
 
 	// Advance: a member that has no pending work left calls RawNode.Advance instead of AckAppend or
 	// AckApply.
@@ -142,6 +142,7 @@ func (s *Setup) config(id uint64, restart uint64) *raft.Config {
 		MaxPendingReads:           s.MaxPendingReads,
 		LeaseReads:                s.LeaseReads,
 		FollowerCommit:            s.FollowerCommit && restart&RestartOtherPreVote == 0,
+		BackgroundFetch:           s.BackgroundFetch,
 		LeaseDriftTicks:           s.LeaseDriftTicks,
 		DisablePreVote:            s.DisablePreVote != (restart&RestartOtherPreVote != 0),
 		DisableCheckQuorum:        s.DisableCheckQuorum,
@@ -171,7 +172,7 @@ func Settings(c *Setup) []Setting {
 		FlagOf("disable-check-quorum", &c.DisableCheckQuorum), FlagOf("disable-forwarding", &c.DisableForwarding),
 		numberOf("max-pending-reads", &c.MaxPendingReads), FlagOf("advance", &c.Advance),
 		FlagOf("late-acks", &c.LateAcks), numberOf("torn-bootstrap", &c.TornBootstrap),
-		numberOf("drop-epoch", &c.DropEpoch),
+		numberOf("drop-epoch", &c.DropEpoch), FlagOf("background-fetch", &c.BackgroundFetch),
 	}
 }
 

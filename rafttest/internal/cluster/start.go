@@ -63,6 +63,7 @@ func (c *Cluster) tearBootstrap(m *Member, peers []raft.Peer) {
 		c.broken(NoFalseAlarm, m, "a crash during its first write left %d of %d parts, and now Bootstrap fails: %v", kept,
 			parts, err)
 	}
+	m.Disk.unchecked = ownReads{} // Bootstrap may read the log itself
 }
 
 // settleStart completes the writes of a new member and applies its first entries.
@@ -75,6 +76,8 @@ func (c *Cluster) settleStart(m *Member) {
 			c.finishWrites(m, 1)
 		case len(m.Batches) > 0:
 			c.applyBatches(m, 1)
+		case len(m.Fetches) > 0:
+			c.actOnFetch(m, new(m.FetchAction(ActFetched, 0)))
 		default:
 			return
 		}
@@ -142,6 +145,7 @@ func (c *Cluster) boot(m *Member, options uint64) error {
 		return err
 	}
 	m.Node, m.Started = rn, true
+	m.Disk.unchecked = ownReads{} // NewRawNode may read the log itself
 	m.machine = sessions{inner: c.newMachine()}
 	m.leaderEpoch = membership{}
 	m.Config = m.Disk.LastSnapshot.GetMetadata().GetConfState()
@@ -182,6 +186,7 @@ func (c *Cluster) stop(m *Member, n uint64) {
 	m.ackDue = false
 	m.Disk.crash(n)
 	m.Batches = nil
+	m.Fetches = nil
 	m.Reads = nil
 	m.bound = nil
 	m.unanswered = nil

@@ -22,6 +22,7 @@ var traceKinds = [...]trace.Kind{
 	ActCompact: trace.Compact, ActUnreachable: trace.Report, ActSnapshotDone: trace.Report,
 	ActSnapshotFailed: trace.Report, ActStepDown: trace.Campaign, ActWithdraw: trace.Campaign, ActPermitAll: trace.Report,
 	ActExcuseDisk: trace.Report, ActProlongTransfer: trace.Transfer, ActRemember: trace.Disk, ActCommitKnown: trace.Report,
+	ActFetch: trace.Disk, ActFetched: trace.Disk, ActFetchFailed: trace.Disk,
 }
 
 func decimal(n uint64) string { return strconv.FormatUint(n, 10) }
@@ -39,6 +40,12 @@ func (t *tracer) describe(a *Action) string {
 		return advice.PlainCount(a.N, "write")
 	case ActApply:
 		return t.describeBatch(a.Member)
+	case ActFetch:
+		return "reads " + t.fetchOf(a)
+	case ActFetched:
+		return "has fetched " + t.fetchOf(a)
+	case ActFetchFailed:
+		return "fails to fetch " + t.fetchOf(a)
 	case ActCrash:
 		return advice.PlainCount(a.N, "unit") + " of its unfinished writes reached the disk"
 	case ActRestart:
@@ -92,6 +99,15 @@ func (t *tracer) describeBatch(id uint64) string {
 		return "the snapshot of " + decimal(b.Snapshot.GetMetadata().GetIndex()) + " entries"
 	}
 	return fmt.Sprintf("entries %d to %d", b.Entries[0].GetIndex(), b.Entries[len(b.Entries)-1].GetIndex())
+}
+
+// fetchOf describes the Fetch that an action selects.
+func (t *tracer) fetchOf(a *Action) string {
+	m := t.c.Member(a.Member)
+	if m == nil || m.fetchOf(a) < 0 {
+		return ""
+	}
+	return describeFetch(m.Fetches[m.fetchOf(a)].Fetch)
 }
 
 func describeData(data []byte) string {

@@ -67,6 +67,8 @@ type Budget struct {
 //     messages.
 //   - Committed entries are applied at once. With SlowApply, configuration changes are applied at
 //     any time.
+//   - With Setup.BackgroundFetch, a fetch reads the disk at any time, and its result arrives at any
+//     later time. It may also fail, which counts as one of Budget.Crashes.
 //   - Answers that are too late to have any effect are delivered at once.
 //   - A request for a pre-vote, or its answer, is not sent again while the same message is on its
 //     way, unless the sender's state has changed.

@@ -162,6 +162,9 @@ func TestFingerprintDoesNotDependOnNames(t *testing.T) {
 	models := tinyModels(t)
 	models[0].Budget = Budget{Terms: 4, Timeouts: Many, Heartbeats: 3, Proposals: 3, Crashes: 2, Drops: 4, Duplicates: 2, Reorders: 2,
 		Compactions: 2, Transfers: 2}
+	fetching := models[0]
+	fetching.Setup.BackgroundFetch = true
+	models = append(models, fetching)
 	for _, m := range models {
 		m.Leader = false
 		x := explorerOf(t, m)

@@ -103,6 +103,12 @@ func withPermits(members int) cluster.Setup {
 	return s
 }
 
+func withFetches(members int) cluster.Setup {
+	s := plain(members)
+	s.BackgroundFetch = true
+	return s
+}
+
 func withLeases(members int) cluster.Setup {
 	return cluster.Setup{Members: members, ElectionTick: 4, HeartbeatTick: 3, LeaseReads: true, LeaseDriftTicks: 1, DisablePreVote: true}
 }

@@ -10,7 +10,7 @@ import (
 // proofModels returns small models for single conditions of docs/develop/proofs.md and
 // docs/core/follower-commits.md. The mutants that break a condition name its model.
 func proofModels() []Model {
-	return slices.Concat(permitModels(), lateVoteModels(), changeModels(), readModels(), leaseModels(), diskModels())
+	return slices.Concat(permitModels(), lateVoteModels(), changeModels(), readModels(), leaseModels(), diskModels(), fetchModels())
 }
 
 func permitModels() []Model {
@@ -195,6 +195,60 @@ func diskModels() []Model {
 			SlowWrites:   true,
 			opening:      []scene{proposes(1, 1).without(2, 3), proposes(1, 2).without(2, 3), campaigns(2).without(1), does(2, cluster.ActCompact)},
 			Budget:       Budget{Terms: 3, Heartbeats: 1, Reads: 1},
+		},
+	}
+}
+
+// Most openings end with an open fetch of leader 1 for member 3.
+func fetchModels() []Model {
+	const noop = 4 // the index of the first leader's entry, after three initial members
+	return []Model{
+		{
+			Name:    "fetch",
+			About:   "a late acknowledgement, a compaction or a failure overtakes a fetch",
+			Setup:   withFetches(3),
+			Leader:  true,
+			opening: []scene{proposes(1, 1).delayingFrom(3), about(1, cluster.ActUnreachable, 3), proposes(1, 2)},
+			Budget:  Budget{Terms: 2, Heartbeats: 1, Compactions: 1, Crashes: 1},
+		},
+		{
+			Name:   "fetch-terms",
+			About:  "a fetched entry is replaced, and its member leads again",
+			Setup:  withFetches(3),
+			Leader: true,
+			opening: []scene{
+				proposes(1, 1).without(2, 3), does(1, cluster.ActCrash), does(1, cluster.ActFetched), campaigns(1),
+				about(1, cluster.ActFetch, 3), about(1, cluster.ActFetched, 2).without(2), campaigns(2).hidingCommit(noop, 3),
+			},
+			Budget: Budget{Terms: 5, Timeouts: 1},
+		},
+		{
+			Name:    "fetch-members",
+			About:   "a follower is removed and added again during its fetch",
+			Setup:   withFetches(3),
+			Leader:  true,
+			opening: []scene{proposes(1, 1).without(3), ticks(1, 1), changes(1, remove(3)).without(3)},
+			Changes: []*raftpb.ConfChangeV2{add(3)},
+			Budget:  Budget{Terms: 2, Heartbeats: 1, Changes: 1},
+		},
+		{
+			Name:   "fetch-snapshot",
+			About:  "a fetched snapshot overtakes the replay of a restarted follower",
+			Setup:  withFetches(3),
+			Leader: true,
+			opening: []scene{
+				proposes(1, 1).without(3), does(1, cluster.ActCompact), does(3, cluster.ActCrash), ticks(1, 1),
+			},
+			Budget: Budget{Terms: 2, Heartbeats: 1, Crashes: 1},
+		},
+		{
+			Name:      "fetch-replay",
+			About:     "a member must replay a change before it campaigns",
+			Setup:     withFetches(2),
+			Leader:    true,
+			SlowApply: true,
+			Changes:   []*raftpb.ConfChangeV2{single(raftpb.ConfChangeUpdateNode, 1)},
+			Budget:    Budget{Terms: 3, Timeouts: 1, Changes: 1, Crashes: 1, Drops: 1},
 		},
 	}
 }

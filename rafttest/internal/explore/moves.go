@@ -57,10 +57,10 @@ func (x *explorer) moves(n *node, to []move) []move {
 		to = x.hookMoves(n, id, to)
 	}
 	to = x.addCrashesBefore(n, to, from)
-	if x.model.SlowWrites {
-		return to
+	if !x.model.SlowWrites {
+		to = x.addCrashesAfter(n, x.addStalls(n, to, from), from)
 	}
-	return x.addCrashesAfter(n, x.addStalls(n, to, from), from)
+	return x.fetchMoves(n, to)
 }
 
 func (x *explorer) addIfAllowed(n *node, to []move, m move) []move {

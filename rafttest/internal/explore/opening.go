@@ -47,6 +47,11 @@ func changes(id uint64, cc *raftpb.ConfChangeV2) scene {
 	return scene{action: cluster.Action{Kind: cluster.ActChange, Member: id, Change: cc}}
 }
 
+// about returns an action of member id that concerns target.
+func about(id uint64, kind cluster.ActionKind, target uint64) scene {
+	return scene{action: cluster.Action{Kind: kind, Member: id, Target: target}}
+}
+
 // openingClient is a client that the search does not use.
 const openingClient = 2
 

@@ -115,6 +115,14 @@ var (
 	StoppedByOldMessage             = situation("an old message stopped a returned member", "a new life was stopped by word to the earlier one")
 	BootstrapTorn                   = situation("a bootstrap was interrupted", "a first write was cut short")
 	TicksInPairs                    = situation("a member got ticks in pairs", "a member was told of ticks in pairs")
+	BackgroundFetchesChecked        = situation("background fetches were checked")
+	EntriesFetchedToSend            = situation("entries were fetched for a follower")
+	EntriesFetchedToApply           = situation("entries were fetched to be applied")
+	SnapshotFetched                 = situation("a snapshot was fetched")
+	FetchCompacted                  = situation("a compaction overtook a fetch")
+	FetchOutdated                   = situation("a fetch was outdated when it ended")
+	FetchFailed                     = situation("a failed fetch stopped a member")
+	ReadBlockedMember               = situation("a slow read blocked a member")
 )
 
 // maxMarks is an upper bound for the number of situations.

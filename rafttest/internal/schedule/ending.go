@@ -142,8 +142,8 @@ func (e *ending) failSnapshots() {
 	}
 }
 
-// quiet does all work that needs no ticks: it delivers messages in order, completes writes, and
-// applies committed entries.
+// quiet does all work that needs no ticks: it delivers messages in order, completes writes and
+// fetches, and applies committed entries.
 func (e *ending) quiet() {
 	for range maxStorm {
 		for _, m := range e.c.Members {
@@ -164,6 +164,8 @@ func (e *ending) work(m *cluster.Member) {
 			e.do(cluster.Action{Kind: cluster.ActWrite, Member: m.ID, N: uint64(len(m.Disk.Writes))})
 		case len(m.Batches) > 0:
 			e.do(cluster.Action{Kind: cluster.ActApply, Member: m.ID})
+		case len(m.Fetches) > 0:
+			e.do(m.FetchAction(cluster.ActFetched, 0))
 		default:
 			return
 		}

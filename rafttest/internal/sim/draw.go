@@ -65,6 +65,8 @@ func drawRun(seed uint64) (*rand.Rand, *cluster.Setup, *Faults) {
 	// all later random numbers, and so change the run of every seed.
 	s.LateAcks = seed%4 == 3
 	s.FollowerCommit = seed%11 >= 6
+	s.BackgroundFetch = seed%13 >= 8
+	f.drawReads(rand.New(rand.NewPCG(seed, 0x4ead)), s)
 	if seed%6 == 2 {
 		f.TickPairs = 0.5 + 0.5*float64(seed/6%2)
 	}
@@ -87,6 +89,21 @@ func drawRun(seed uint64) (*rand.Rand, *cluster.Setup, *Faults) {
 		s.HeartbeatTick = min(s.HeartbeatTick, s.ElectionTick/3) // so that heartbeats are in time even if the leader's clock is slow
 	}
 	return r, s, f
+}
+
+// drawReads draws the faults of reads. Slow reads are rarer without BackgroundFetch, where they act
+// like pauses.
+func (f *Faults) drawReads(r *rand.Rand, s *cluster.Setup) {
+	share := 0.2
+	if s.BackgroundFetch {
+		share = 0.8
+	}
+	if r.Float64() < share {
+		f.SlowRead = time.Duration(float64(300*time.Millisecond) * r.Float64() * r.Float64())
+	}
+	if s.BackgroundFetch && r.IntN(3) == 0 {
+		f.ReadError = 0.2 * r.Float64() * r.Float64()
+	}
 }
 
 const allEpochs = cluster.DropEpochOfAppends | cluster.DropEpochOfSnapshots | cluster.DropEpochOfHeartbeats |

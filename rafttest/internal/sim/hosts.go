@@ -25,6 +25,13 @@ type host struct {
 	frozen            bool   // the member is suspended
 	frozenAt          uint64 // the time at which the member was suspended
 	starved           bool   // the member runs, but gets no ticks
+	// blocked: the member is suspended because it waits for a read. missed counts the ticks that were
+	// due during the suspension.
+	blocked bool
+	missed  uint64
+	// lastFetch is the OpenFetch.Number of the last fetch that was planned. reads is the disk's count of
+	// reads after the member's last action.
+	lastFetch, reads uint64
 	// waiting are the messages that arrived while the member was suspended.
 	waiting []*cluster.Packet
 	// begun is the number of writes that were pending when the last evWrite was planned.
@@ -84,7 +91,9 @@ func (s *simulation) tickHost(e *event) {
 	}
 	s.queue.push(event{at: e.at + pace, kind: evTick, a: e.a, b: e.b})
 	switch {
-	case h.frozen || h.starved:
+	case h.frozen:
+		h.missed++
+	case h.starved:
 	case !h.pairs:
 		s.do(&cluster.Action{Kind: cluster.ActTick, Member: m.ID, N: 1})
 	case h.firstOfPair:
@@ -95,7 +104,7 @@ func (s *simulation) tickHost(e *event) {
 	}
 }
 
-// planWork plans when a member finishes its next write, and its next batch of committed entries.
+// planWork plans when a member finishes its next write, its next batch of committed entries, and its reads.
 func (s *simulation) planWork(m *cluster.Member) {
 	if !m.Up() {
 		return
@@ -113,9 +122,10 @@ func (s *simulation) planWork(m *cluster.Member) {
 		h.applying = true
 		s.queue.push(event{at: s.c.Now + s.work(s.faults.SlowApply), kind: evApply, a: m.ID, b: h.starts})
 	}
+	s.planReads(m, h)
 }
 
-// work draws the time that a write, or the application of a batch, takes.
+// work draws the time that a write, a fetch or the application of a batch takes.
 func (s *simulation) work(mean time.Duration) uint64 {
 	if s.calm {
 		mean = min(mean, time.Millisecond)
@@ -128,7 +138,9 @@ func (s *simulation) work(mean time.Duration) uint64 {
 func (s *simulation) awake(e *event) (*cluster.Member, *host, bool) {
 	m, h, ok := s.current(e)
 	if ok && h.frozen {
-		s.queue.push(event{at: e.at + h.tickInterval, kind: e.kind, a: e.a, b: e.b})
+		later := *e
+		later.at += h.tickInterval
+		s.queue.push(later)
 		ok = false
 	}
 	return m, h, ok
@@ -186,6 +198,14 @@ func (s *simulation) crash(m *cluster.Member) {
 // restartSoon plans the restart of a member that is down, as a process supervisor does.
 func (s *simulation) restartSoon(m *cluster.Member) {
 	s.restartLater(m, 1_000+s.rng.Uint64N(s.maxRestartDelay))
+}
+
+// restartStopped plans the restart of a member that has stopped by itself.
+func (s *simulation) restartStopped(m *cluster.Member) {
+	h := s.hostOf(m)
+	h.starts++
+	h.thaw()
+	s.restartSoon(m)
 }
 
 func (s *simulation) restartLater(m *cluster.Member, after uint64) {
@@ -250,6 +270,10 @@ func (s *simulation) resume(m *cluster.Member, h *host) {
 	}
 	missed := (s.c.Now - h.frozenAt + h.tickInterval - 1) / h.tickInterval
 	timeLast := s.events%2 == 0 && m.Status().RaftState != raft.StateLeader
+	if h.blocked {
+		// A read may be much shorter than a tick. Rounding up after each would make the clock run fast.
+		missed, timeLast = h.missed, false
+	}
 	first := missed
 	if timeLast {
 		first = 0
@@ -272,4 +296,5 @@ func (s *simulation) resume(m *cluster.Member, h *host) {
 // thaw ends the member's suspension, and clears the list of messages that arrived during it.
 func (h *host) thaw() {
 	h.frozen, h.waiting = false, nil
+	h.blocked, h.missed = false, 0
 }

@@ -150,10 +150,7 @@ func (s *simulation) hand(p *cluster.Packet) {
 	s.do(p.Action(cluster.ActDeliver))
 	s.c.Recycle(p)
 	if up && !m.Up() && !m.Lost { // the message made the member stop, so restart it
-		h := s.hostOf(m)
-		h.starts++
-		h.thaw()
-		s.restartSoon(m)
+		s.restartStopped(m)
 	}
 }
 

@@ -75,6 +75,11 @@ type Faults struct {
 	// SlowDisk is the mean time of a write, SlowApply the mean time to apply a batch. If SlowDisk is
 	// not 0, a run may end with a time in which every write takes about an election timeout or longer.
 	SlowDisk, SlowApply time.Duration
+	// SlowRead is the mean time to read entries or a snapshot. With Setup.BackgroundFetch, the result of
+	// a fetch arrives that much later, so results may overtake each other. A read that a member makes
+	// itself suspends the member. ReadError is the probability that a fetch fails.
+	SlowRead  time.Duration
+	ReadError float64
 	// WriteError makes a write fail, which stops the member. LoseDisk destroys a disk. CorruptDisk
 	// damages one entry on a disk.
 	WriteError, LoseDisk, CorruptDisk float64
@@ -105,7 +110,7 @@ const mostFaults = 1000
 
 // Validate returns an OptionError for the first rate that is out of range.
 func (f *Faults) Validate() error {
-	shares := []string{"Drop", "Duplicate", "Reorder", "Late", "SnapshotLoss", "CrashMidway", "OtherOptions", "TickPairs"}
+	shares := []string{"Drop", "Duplicate", "Reorder", "Late", "SnapshotLoss", "CrashMidway", "OtherOptions", "ReadError", "TickPairs"}
 	for field, value := range reflect.ValueOf(*f).Fields() {
 		reason := ""
 		switch rate := value.Interface().(type) {

@@ -21,6 +21,9 @@ const (
 	evHealLinks
 	evFlap
 	evReport
+	evFetch
+	evFetched
+	evBlock
 )
 
 // event is a planned event of the simulation, at a point in virtual time.
@@ -31,6 +34,7 @@ type event struct {
 	kind   eventKind
 	report cluster.ActionKind // for evReport: what the sender learns
 	a, b   uint64             // arguments, such as a member's id; their meaning depends on the kind
+	fetch  uint64             // for evFetch and evFetched: the OpenFetch.Number
 	packet *cluster.Packet
 }
 
@@ -58,10 +62,10 @@ func (q *queue) push(e event) {
 	h[i] = e
 }
 
-// hurryWork reschedules all evWrite and evApply events so that none happens after the given time.
+// hurryWork reschedules all writes, applies and fetches so that none happens after the given time.
 func (q *queue) hurryWork(latest uint64) {
 	for i := range q.events {
-		if e := &q.events[i]; e.kind == evWrite || e.kind == evApply {
+		if e := &q.events[i]; e.kind == evWrite || e.kind == evApply || e.kind == evFetch || e.kind == evFetched {
 			e.at = min(e.at, latest)
 		}
 	}

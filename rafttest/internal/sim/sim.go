@@ -2,7 +2,7 @@
 //
 // draw.go draws the cluster and the rates of faults, faults.go makes the faults happen, and heal.go
 // ends them. network.go, hosts.go, clients.go and operator.go play the surroundings of the members.
-// slow.go ends a run with disks that stay slow.
+// reads.go lets reads of a disk take time. slow.go ends a run with disks that stay slow.
 // pulse.go reports progress, so that a caller can stop a run that hangs.
 package sim
 
@@ -240,6 +240,10 @@ func (s *simulation) happen(e *event) {
 		s.noteLinks()
 	case evReport:
 		s.report(e)
+	case evFetch, evFetched:
+		s.advanceFetch(e)
+	case evBlock:
+		s.block(e)
 	}
 }
 

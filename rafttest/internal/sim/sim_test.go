@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -18,6 +19,7 @@ import (
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/cluster"
 	"github.com/raft/raft/rafttest/internal/marks"
+	"github.com/raft/raft/rafttest/internal/schedule"
 	"github.com/raft/raft/rafttest/internal/simtest"
 	"github.com/raft/raft/rafttest/trace"
 )
@@ -71,6 +73,40 @@ func TestRunsWithoutEpochsBreakNoRule(t *testing.T) {
 	}
 	if tier.Full() {
 		assert.NotContains(t, reached.Missing(), "a removed member came back with an empty disk")
+	}
+}
+
+func TestSlowReadsDelayFetchesOrBlockMembers(t *testing.T) {
+	for name, tt := range map[string]struct {
+		background bool
+		want       []string
+	}{
+		"in the background": {true, []string{
+			"entries were fetched for a follower", "entries were fetched to be applied", "a snapshot was fetched",
+			"a compaction overtook a fetch", "a fetch was outdated when it ended", "a failed fetch stopped a member",
+		}},
+		"in the member's loop": {false, []string{"a slow read blocked a member"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			reached := marks.NewMarks()
+			for seed := range tier.Size[uint64](3, 30) {
+				r, recorded, err := Capture(Options{
+					Seed: seed, Duration: 4 * time.Second, Marks: reached,
+					Setup:  &cluster.Setup{Members: 3, BackgroundFetch: tt.background},
+					Faults: &Faults{SlowRead: 40 * time.Millisecond, ReadError: 0.1, Crash: 2, Drop: 0.1, Compact: 10, Transfer: 3},
+				})
+				require.NoError(t, err)
+				require.Nil(t, r.Violation, "seed %d: %v", seed, r.Violation)
+
+				parsed, err := schedule.Parse(strings.NewReader(recorded.String()))
+				require.NoError(t, err)
+				replayed, err := parsed.Replay()
+				require.NoError(t, err)
+				require.Nil(t, replayed.Violation)
+				require.Equal(t, r.Commits, replayed.Commits)
+			}
+			assert.Subset(t, reached.Names(), tt.want)
+		})
 	}
 }
 
