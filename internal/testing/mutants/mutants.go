@@ -82,6 +82,7 @@ const (
 	HandoversEnd       = "handovers die down"
 	Invariants         = "invariants"
 	Recovery           = "recovery"
+	BackgroundFetches  = "background fetches"
 )
 
 // HeldOut reports whether the mutant was kept aside, that is, not used to improve the checks.
@@ -112,7 +113,7 @@ func (m Mutant) Replacements() []Replacement {
 
 // All returns all mutants: first those that were used to improve the checks, then the held-out ones.
 func All() []Mutant {
-	return slices.Concat(tableElections, tableReplication, tableMembership, tableReads, tablePermits, tableLateVotes, tableProofs, tableHooks,
+	return slices.Concat(tableElections, tableReplication, tableMembership, tableReads, tablePermits, tableLateVotes, tableProofs, tableHooks, tableFetches,
 		tableReplica, tableIdentity, tableStalls, tablePrograms, tablePeers, tableLosses, tableEpochs, tableSlowness, tableCalls, tableHealth, tableLife, tableMending, tableInvariants,
 		heldOutElections, heldOutReplication, heldOutLog, heldOutReady, heldOutReads, heldOutMembership, heldOutReplica)
 }

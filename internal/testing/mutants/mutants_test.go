@@ -32,6 +32,7 @@ var rules = []string{
 	mutants.NoConfigGap, mutants.JointExits, mutants.Linearizability, mutants.BoundProposals,
 	mutants.NoFalseAlarm, mutants.SingleCopy, mutants.AppliedOnce, mutants.Recovery, mutants.OneHistory, mutants.Roles,
 	mutants.TableOfCalls, mutants.Convergence, mutants.Progress, mutants.TrueStatus, mutants.Advice, mutants.HandoversEnd, mutants.Invariants,
+	mutants.BackgroundFetches,
 }
 
 func TestMutantsAreDescribed(t *testing.T) {
