@@ -149,6 +149,32 @@ func TestClosingAnotherPoolCommitsNoHalf(t *testing.T) {
 	}
 }
 
+// The twin is "on a connection in use" in TestClosingAPoolEndsItsTransaction.
+func TestReusedConnectorCommitsNoHalf(t *testing.T) {
+	t.Parallel()
+	runTwin(t, "from OpenConnector", func(p twin) {
+		connector, err := p.c.DB(1).Connector().Driver().(driver.DriverContext).OpenConnector("")
+		require.NoError(p, err)
+		require.NoError(p, sql.OpenDB(connector).Close())
+		p = p.on(sql.OpenDB(connector))
+		p.orphanImport()
+		require.Error(p, p.try(p.pool, imported))
+		p.requireRollbackRecovers()
+	})
+}
+
+func TestRollbackOnAnotherPoolNeedsAFailedWrite(t *testing.T) {
+	t.Parallel()
+	runTwin(t, "of one driver", func(p twin) {
+		open := register(p, p.c.DB(1).Connector().Driver())
+		owner, other := p.on(open()), p.on(open())
+		owner.orphanImport()
+		require.Error(p, p.try(other.pool, "ROLLBACK"))
+		require.Error(p, p.try(other.pool, visit))
+		other.requireRollbackRecovers()
+	})
+}
+
 func TestTransactionSpreadOverTwoPools(t *testing.T) {
 	t.Parallel()
 	closeAfterBegin := func(p twin) (second twin) {
@@ -262,6 +288,11 @@ func TestConnectHookRunsBesideAnAbortedTransaction(t *testing.T) {
 			p.requireRollbackRecovers()
 		})
 	}
+	runTwin(t, "in the Open of a registered driver", func(p twin) {
+		p = p.on(register(p, connectorDriver{hooked{p.c.DB(1).Connector(), createView}})())
+		p.orphanImport()
+		p.requireRollbackRecovers()
+	})
 	runTwin(t, "for a caller that waits for a connection", func(p twin) {
 		p = p.withHook(createView)
 		p.pool.SetMaxOpenConns(1)
@@ -318,4 +349,42 @@ func TestConnectHookThatFailsLeavesNothing(t *testing.T) {
 			p.requireImported(0)
 		})
 	}
+}
+
+// resetting is a wrapper that sends ROLLBACK whenever the pool reuses a connection.
+type resetting struct{ driver.Connector }
+
+type resettingConn struct{ tracedConn }
+
+func (r resetting) Connect(ctx context.Context) (driver.Conn, error) {
+	conn, err := r.Connector.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return resettingConn{conn.(tracedConn)}, nil
+}
+
+func (c resettingConn) ResetSession(ctx context.Context) error {
+	err := c.tracedConn.ResetSession(ctx)
+	_, _ = c.ExecContext(ctx, "ROLLBACK", nil) // fails if there is no transaction
+	return err
+}
+
+// The twin is the hook with a transaction in TestConnectHookRunsBesideAnAbortedTransaction, whose ROLLBACK ends nothing.
+func TestRollbackOfAResetHookEndsTheTransaction(t *testing.T) {
+	t.Parallel()
+	runTwin(t, "on its connection", func(p twin) {
+		p = p.on(sql.OpenDB(resetting{p.c.DB(1).Connector()}))
+		run(p.T, p.pool, "BEGIN;"+imported)
+		run(p.T, p.pool, visit)
+		p.requireImported(0)
+	})
+	runTwin(t, "after that was closed", func(p twin) {
+		p = p.on(sql.OpenDB(resetting{p.c.DB(1).Connector()}))
+		p.orphanImport()
+		require.Error(p, p.try(p.pool, visit), "a new connection is not reset")
+		run(p.T, p.pool, visit)
+		p.requireImported(0)
+		require.Equal(p, "[]", p.warnings())
+	})
 }

@@ -3,7 +3,9 @@ package raftsql_test
 import (
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"fmt"
+	"io"
 	"sync"
 	"testing"
 	"time"
@@ -259,6 +261,15 @@ func TestTwinsWithAHiddenClose(t *testing.T) {
 		require.Error(p, p.try(p.pool, imported))
 		require.Contains(p, p.warnings(), "refuses")
 		p.requireRollbackRecovers()
+	})
+	runTwin(t, "a wrapper that only embeds the connector must forward Close", func(p twin) {
+		connector := p.c.DB(1).Connector()
+		p = p.on(sql.OpenDB(struct{ driver.Connector }{connector}))
+		p.orphanImport()
+		require.NoError(p, p.pool.Close())
+		require.Contains(p, p.warnings(), "refuses", "it looks like an open pool without a wrapper")
+		require.NoError(p, connector.(io.Closer).Close())
+		require.Equal(p, "[]", p.warnings())
 	})
 	runTwin(t, "a closed pool behind a driver leaves its transaction, and the warning", func(p twin) {
 		open := register(p, tracingDriver{p.c.DB(1).Connector().Driver()})
