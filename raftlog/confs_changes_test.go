@@ -94,6 +94,7 @@ func TestSnapshotInheritsNoOutdatedConfiguration(t *testing.T) {
 		"at once":                       func(l *changingLog) { l.snapshot(7) },
 		"after a restart":               func(l *changingLog) { l.reopen(); l.snapshot(7) },
 		"after an unwritten compaction": func(l *changingLog) { l.compact(6); l.snapshot(7) },
+		"after a written compaction":    func(l *changingLog) { l.compact(6); l.write(); l.snapshot(7) },
 		"after both":                    func(l *changingLog) { l.reopen(); l.compact(6); l.snapshot(7) },
 		"after another snapshot":        func(l *changingLog) { l.snapshot(5); l.compact(5); l.write(); l.snapshot(7) },
 		"after that and a restart":      func(l *changingLog) { l.snapshot(5); l.compact(5); l.reopen(); l.snapshot(7) },
