@@ -404,7 +404,7 @@ var heldOutElections = []Mutant{
 			"for it.",
 		Expected: rules(Liveness),
 		Old:      "late, limit, deferred := min(n, maxTicks)-1, r.electionLimit(), r.timeoutDeferred()\n",
-		New:      "for range n - 1 {\n\t\tr.tick()\n\t}\n\tlate, limit, deferred := int32(0), r.electionLimit(), r.timeoutDeferred()\n",
+		New:      "for range n - 1 {\n\t\tr.tick()\n\t}\n\tlate, limit, deferred := 0, r.electionLimit(), r.timeoutDeferred()\n",
 	},
 	{
 		Number: "H168", Name: "refusal-restarts-the-timer", File: "election.go",
