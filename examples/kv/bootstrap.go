@@ -22,7 +22,7 @@ import (
 
 var (
 	errNoMajority = errors.New("this member joins a running cluster once one of its members responds, " +
-		"or bootstraps a new cluster once a majority has started with the same -members")
+		"or, without -join, bootstraps a new cluster once a majority has started with the same -members")
 	errTwoClusters = errors.New("-members lists members of two clusters: stop or leave out those of the wrong one")
 )
 

@@ -64,7 +64,7 @@ func main() {
 	case flag.NArg() > 0:
 		log.Fatalf("unexpected argument %q: see -help", flag.Arg(0))
 	case (*only != 0 || cfg.join) && cfg.members[*only] == "":
-		log.Fatal("-id must name one of -members")
+		log.Fatal("-id must name one of -members, and -join needs -id")
 	}
 	var running sync.WaitGroup
 	for id := range cfg.members {
