@@ -362,11 +362,11 @@ var heldOutElections = []Mutant{
 		New:      "m.Term, m.Index, m.LogTerm, m.Context = term, r.log.committed, last.term, context",
 	},
 	{
-		Number: "H154", Name: "outgoing-half-is-not-asked", File: "tick.go",
+		Number: "H154", Name: "outgoing-half-is-not-asked", File: "election.go",
 		Change:   "In a joint configuration, a candidate only asks the new voters, and can never win.",
 		Expected: rules(Liveness),
-		Old:      "\"math/rand/v2\"\n",
-		New:      "\"math/rand/v2\"\n\t\"slices\"\n",
+		Old:      "\"fmt\"\n",
+		New:      "\"fmt\"\n\t\"slices\"\n",
 		Also: []Replacement{
 			{
 				File: "election.go",
