@@ -12,8 +12,8 @@ type Hooks interface {
 	// SetApplyLimit changes Config.MaxCommittedSizePerReady.
 	SetApplyLimit(bytes uint64)
 	// FetchAppends turns on one part of Config.BackgroundFetch: TakeFetches returns the reads of
-	// entries for followers. Snapshots and entries to apply are still read at once, and elections
-	// do not change.
+	// entries for followers. Snapshots and entries to apply are still read at once, elections do
+	// not change, and no applied entries are kept in memory.
 	FetchAppends()
 	// StepDown makes a leader a follower, as if it had lost its quorum.
 	StepDown()
