@@ -1,6 +1,11 @@
 package raftlog
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/raft/raft/internal/loghooks"
+	"github.com/raft/raft/raftpb"
+)
 
 // cache limits the entries that all groups together keep in memory. It drops the oldest ones first.
 type cache struct {
@@ -60,4 +65,23 @@ func (c *cache) sweep() {
 		return e.group.removalWritten
 	})
 	c.next = 0
+}
+
+func init() {
+	loghooks.CachedEntries = func(group any, lo, hi, maxBytes uint64) ([]*raftpb.Entry, bool) {
+		return group.(*Group).cachedEntries(lo, hi, maxBytes)
+	}
+}
+
+// cachedEntries implements loghooks.CachedEntries.
+func (g *Group) cachedEntries(lo, hi, maxBytes uint64) (_ []*raftpb.Entry, cached bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	first := g.index.last + 1 - uint64(len(g.recent))
+	if lo < first || lo >= hi || hi > g.index.last+1 {
+		return nil, false
+	}
+	rd := reading{next: lo, end: hi, room: maxBytes}
+	rd.add(g.recent[lo-first : hi-first])
+	return rd.entries, true
 }
