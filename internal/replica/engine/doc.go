@@ -18,6 +18,8 @@
 //  6. The worker gives the task to the group's runner (host.Runner). On another goroutine, that calls Apply and
 //     finishes the call, so Do returns. Input.Applied later reports index 8.
 //
+// If member 3 lacks older entries, which are only on the disk, the Output asks the host to read them (fetches.go).
+//
 // The table in mode.go says which of this a member may do while it is new, damaged or removed, for example.
 // invariants.go says what must hold after each step.
 //

@@ -52,6 +52,7 @@ type Engine struct {
 	fullAt                      uint64 // the tick at which that has last changed
 	allowance                   int    // while the log is full: the bytes of entries that are still accepted
 	anyFull                     bool   // another host has a full disk
+	fetchedAt                   uint64 // the tick of the last call of EntriesFetched
 	// borrowers are the groups that may apply more at a time than the others (applying_limits.go).
 	borrowers []*Group
 	rareLines rareLines

@@ -22,6 +22,9 @@ func (g *Group) process() error {
 			return err
 		}
 		g.propose()
+		if err := g.fetches.begin(&g.node); err != nil {
+			return err
+		}
 		if !g.rn.HasReady() {
 			if campaigned := g.campaignIfAlone(); !campaigned {
 				return g.followUp()

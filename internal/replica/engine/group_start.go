@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/corehooks"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftpb"
@@ -97,5 +98,9 @@ func NewGroup(cfg GroupConfig) (*Group, error) {
 		MaxInflightBytes: mostInFlight, FollowerCommit: true,
 		MaxUncommittedSize: mostUncommitted, Rand: cfg.Random, Logger: cfg.CoreLogger,
 	})
-	return g, err
+	if err != nil {
+		return nil, err
+	}
+	corehooks.Of(g.rn).FetchAppends()
+	return g, nil
 }

@@ -18,6 +18,8 @@ type Output struct {
 	Batches []*Batch
 	// Tasks are for the state machines of the groups. Each machine gets its tasks in this order.
 	Tasks []Task
+	// Fetches are reads of the log's files. They may be done in any order.
+	Fetches []EntryFetch
 	// Effects are other, rare things to do.
 	Effects []Effect
 	// Frugal: the step has sent pieces of a restore. Their memory counts more than their speed, so
@@ -33,6 +35,7 @@ func (o *Output) reset() {
 	o.Frugal = false
 	o.Batches = reuse.Emptied(o.Batches)
 	o.Tasks = reuse.Emptied(o.Tasks)
+	o.Fetches = reuse.Emptied(o.Fetches)
 	o.Effects = reuse.Emptied(o.Effects)
 }
 

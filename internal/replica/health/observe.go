@@ -135,7 +135,15 @@ func (s *State) stepDown(cause Signs, now uint64, a *Actions) {
 // awaitsEntries reports whether a follower runs, and would store entries at once if they arrived.
 func (s *State) awaitsEntries(v *View, m *Member) bool {
 	busy := s.Signs(v, m).Has(Full|NoState|Writing) || m.Host.Receives || m.NeedsSnapshot || m.Host.Earlier
-	return m.Heard && !busy
+	return m.Heard && !busy && !v.awaitsRead(m)
+}
+
+// awaitsRead reports whether a follower gets no entries because this leader is still reading them. Neither the follower
+// nor the network is then at fault. A short read explains no stall. Nor is a disk excused that delivers nothing
+// at all: another leader may be able to read the entries.
+func (v *View) awaitsRead(m *Member) bool {
+	hangs := m.FetchingFor >= hangTicks && v.Now >= v.Own.FetchedAt+hangTicks
+	return m.FetchingFor >= round && !hangs
 }
 
 // HoldsBack reports whether this member must not campaign, because it has just stepped down. With the longest
@@ -193,6 +201,9 @@ func (s *State) judge(v *View, m *Member, r *record) Signs {
 	hadAllAlong := r.stored.index == 0 && (m.NeedsSnapshot || r.seen.valid(v.Now).Has(NotStoring))
 	unchanged := r.seen.valid(v.Now).Has(Fetching|NotStoring) && m.Match < v.Commit && (m.Match == r.stored.index || hadAllAlong)
 	r.stored.observe(m.Match, v.Last, v.Now)
+	if v.awaitsRead(m) {
+		r.stored.excuse(v.Now)
+	}
 	// Unfit means worse than the others. They may have slow disks or links, too, or this leader may be the cause.
 	o := &s.notes.office
 	patience := min(hangTicks, max(stuckTicks, slowWrites*o.pace))

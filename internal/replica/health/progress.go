@@ -23,6 +23,13 @@ func (g *gauge) observe(index, goal, now uint64) {
 	}
 }
 
+// excuse says that the index could not move until now.
+func (g *gauge) excuse(now uint64) {
+	if g.movedAt != now {
+		g.movedAt, g.grew = now, false
+	}
+}
+
 // stuckFor returns for how long the index has not moved, although there is work.
 func (g *gauge) stuckFor(now uint64) uint64 {
 	if g.mark == 0 {

@@ -36,6 +36,8 @@ type Member struct {
 	// Only a leader knows how far the member has stored the log, and whether it needs a snapshot.
 	Match         uint64
 	NeedsSnapshot bool
+	// FetchingFor is how long this leader has waited for its own disk to read the member's next entries.
+	FetchingFor uint64
 
 	// The remaining fields are set only to answer people, because equal inputs of an engine may give other values.
 
@@ -51,6 +53,8 @@ type Work struct {
 	SlowWrites int
 	// Stored is the last durable entry of its log.
 	Stored uint64
+	// FetchedAt is the tick at which the disk last delivered old entries, for any group of this worker.
+	FetchedAt uint64
 	// Change is the last entry that may change the members. The View includes the changes up to the entry Handed.
 	Change, Handed uint64
 	// Committed counts the bytes of committed entries. InFlight is the most that a follower has not acknowledged.

@@ -28,6 +28,14 @@ func (d driver) Tidy(g *engine.Group, removeSnapshots func() error) {
 	})
 }
 
+// FetchEntries lets Host.close wait for the read. A member that ends does not wait: its log stays open.
+func (d driver) FetchEntries(f *EntryFetch) {
+	d.running.Go(func() {
+		f.Read()
+		f.Finish()
+	})
+}
+
 func (d driver) Fetch(w *Worker, e engine.FetchSnapshot) { d.fetch(w, e) }
 
 func (d driver) StopFetches() { d.fetches.stop(engine.ErrFull) }

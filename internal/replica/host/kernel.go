@@ -34,6 +34,8 @@ type Kernel struct {
 	load    engine.Load
 	frugal  atomic.Bool // a machine is a replica.Pinner
 
+	fetchPool fetchPool
+
 	measured raftlog.Stats // at the last update of the load; only MeasureLoad uses it
 	full     bool          // the engines know that the log is full; only CheckRoom uses it
 	// maybeFull and noted receive a signal when CheckRoom and SaveNotes have work.
@@ -48,6 +50,8 @@ type Driver interface {
 	Store(g *engine.Group, store func())
 	// Tidy is like Store, but a failure does no harm.
 	Tidy(g *engine.Group, removeSnapshots func() error)
+	// FetchEntries calls Read and then Finish, later. The log must stay open until then. Any goroutine may call it.
+	FetchEntries(*EntryFetch)
 	// Fetch receives a snapshot file, and then calls Worker.Fetched.
 	Fetch(*Worker, engine.FetchSnapshot)
 	// StopFetches stops all transfers, for lack of room.
@@ -97,6 +101,8 @@ type KernelOptions struct {
 	DrawnID uint64
 	// Run is wire.Greeter.Run.
 	Run string
+	// MostFetching limits the reads of old entries that run at the same time. 0 means the default.
+	MostFetching int
 }
 
 // OpenKernel opens the directory of a valid Config. Call Attach next. The caller must close the log.
@@ -105,6 +111,7 @@ func OpenKernel(cfg Config, o KernelOptions) (_ *Kernel, err error) {
 		return nil, err
 	}
 	k := &Kernel{cfg: cfg, many: o.Many, maybeFull: make(chan struct{}, 1), noted: make(chan struct{}, 1)}
+	k.fetchPool.places = cmp.Or(o.MostFetching, mostFetching)
 	o.Log.Logger = cfg.Logger
 	o.Log.OnDamage = func(g *raftlog.Group) { k.worker(g.ID()).Event(func(e *engine.Engine) { e.Damaged(g) }) }
 	// Open the log first: its file lock also keeps other processes away from the identity file.

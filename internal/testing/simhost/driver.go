@@ -21,6 +21,8 @@ func (d driver) Tidy(g *engine.Group, removeSnapshots func() error) {
 	m.tidy = append(m.tidy, tidyJob{drop: removeSnapshots})
 }
 
+func (d driver) FetchEntries(f *host.EntryFetch) { d.fetches = append(d.fetches, f) }
+
 func (d driver) Fetch(_ *host.Worker, e engine.FetchSnapshot) {
 	m := d.members[e.Group]
 	m.wanted, m.fetchStopped = &e, false

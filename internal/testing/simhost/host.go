@@ -45,6 +45,8 @@ type Options struct {
 	VerifyTicks uint64
 	// Neighbour is a group that does not run, but has entries in the host's log. nil means none.
 	Neighbour *Neighbour
+	// SlowReads lets the caller perform a leader's reads of old entries: see Host.TakeFetches. Otherwise they take no time.
+	SlowReads bool
 }
 
 // Version is the version of the protocol that a host speaks.
@@ -78,6 +80,8 @@ type Host struct {
 	calls     []*Call   // the unfinished ones
 	ticked    bool      // since the last Step
 	steps     int       // the number of calls of Step
+	slowReads bool
+	fetches   []*EntryFetch // those that have begun, and that TakeFetches has not returned
 }
 
 // clock counts ticks, and holds the work that ends with the next one.
@@ -102,12 +106,14 @@ func (c *clock) tick() {
 func Open(machines replicasim.Machines, o Options) (*Host, error) {
 	k, err := host.OpenKernel(o.config(), host.KernelOptions{
 		Many: o.Many, DirID: o.DirID, DrawnID: o.ID, Run: o.Run,
-		Log: raftlog.Options{FS: o.FS, ID: o.ID, Synchronous: true, FileSize: 64 << 10, CacheSize: 4 << 10},
+		MostFetching: 2, // so that even the few simulated groups must queue
+		Log:          raftlog.Options{FS: o.FS, ID: o.ID, Synchronous: true, FileSize: 64 << 10, CacheSize: 4 << 10},
 	})
 	if err != nil {
 		return nil, err
 	}
 	h := &Host{machines: machines, fs: o.FS, kernel: k, neighbour: idleGroup{Neighbour: o.Neighbour, log: k.Log()}, members: map[*engine.Group]*Member{}}
+	h.slowReads = o.SlowReads
 	if err := h.neighbour.check(); err != nil {
 		return nil, err
 	}
@@ -207,13 +213,34 @@ func (h *Host) Synced() uint64 { return h.kernel.Log().Stats().Synced }
 // Step lets all members handle their inputs. The returned frames are valid until the next Step.
 func (h *Host) Step() (sent []Frames) {
 	h.steps++
+	h.stepWorkers()
+	for !h.slowReads && len(h.fetches) > 0 {
+		for _, f := range h.TakeFetches() {
+			f.Read()
+			f.Finish()
+		}
+		h.stepWorkers()
+	}
+	sent, h.network.sent = h.network.sent, nil
+	h.calls = slices.DeleteFunc(h.calls, func(c *Call) bool { return !c.noteTag() })
+	return sent
+}
+
+func (h *Host) stepWorkers() {
 	for _, w := range h.workers {
 		w.Step(func(in *engine.Input) { in.Ticked = h.ticked })
 	}
 	h.ticked = false
-	sent, h.network.sent = h.network.sent, nil
-	h.calls = slices.DeleteFunc(h.calls, func(c *Call) bool { return !c.noteTag() })
-	return sent
+}
+
+// EntryFetch is a leader's read of old entries.
+type EntryFetch = host.EntryFetch
+
+// TakeFetches returns the reads that have begun since the last call. Call Read and then Finish of each, at any
+// time before the host crashes.
+func (h *Host) TakeFetches() (begun []*EntryFetch) {
+	begun, h.fetches = h.fetches, nil
+	return begun
 }
 
 // BeginWrite begins to write all pending records to the log. It returns false if there are none.
