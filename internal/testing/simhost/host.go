@@ -107,7 +107,7 @@ func Open(machines replicasim.Machines, o Options) (*Host, error) {
 	k, err := host.OpenKernel(o.config(), host.KernelOptions{
 		Many: o.Many, DirID: o.DirID, DrawnID: o.ID, Run: o.Run,
 		MostFetching: 2, // so that even the few simulated groups must queue
-		Log:          raftlog.Options{FS: o.FS, ID: o.ID, Synchronous: true, FileSize: 64 << 10, CacheSize: 4 << 10},
+		Log:          raftlog.Options{FS: o.FS, ID: o.ID, Synchronous: true, FileSize: 64 << 10, CacheSize: o.cacheSize()},
 	})
 	if err != nil {
 		return nil, err
@@ -125,6 +125,13 @@ func Open(machines replicasim.Machines, o Options) (*Host, error) {
 		Checked:       true,
 	})
 	return h, nil
+}
+
+func (o *Options) cacheSize() int64 {
+	if o.SlowReads {
+		return 512 // a few entries, so that many reads need the disk
+	}
+	return 4 << 10
 }
 
 func (o *Options) config() host.Config {

@@ -39,6 +39,7 @@ type machineHost struct {
 	// writeBegan and writeEnds are the steps at which the current write to the log began and will end.
 	// If no write is in progress, writeEnds is 0.
 	writeBegan, writeEnds int
+	reads                 []*slowRead // in progress
 	// leastWrite is the least number of steps for a write on a disk without a fault.
 	leastWrite int
 	// active: the host has work to do.
@@ -92,6 +93,7 @@ func (h *machineHost) over() bool {
 func (r *machineRun) start(h *machineHost) {
 	h.lives++
 	h.off, h.active, h.lastTick, h.writeEnds = false, true, r.ticks(h), 0
+	h.reads = nil
 	sim, err := simhost.Open(r.machines, r.hostOptions(h))
 	if err == nil {
 		h.sim = sim
@@ -109,6 +111,7 @@ func (r *machineRun) hostOptions(h *machineHost) simhost.Options {
 		ID: h.id, DirID: fmt.Sprintf("%s-%d-%d", r.name, h.id, h.lives), Address: r.address(h.id, h.port), Version: h.version,
 		Run: fmt.Sprint(h.lives), Program: h.lives, Priority: r.plan.priorityOf(h.id),
 		FS: h.fs, Many: !h.single, Workers: r.plan.workers(), Rests: r.plan.rests, Neighbour: &h.neighbour,
+		SlowReads: r.plan.slowReads,
 		Dial: func(address string) *simhost.Host {
 			if to := r.reach(h, address); to != nil {
 				to.active = true
@@ -196,6 +199,7 @@ func (r *machineRun) tick(h *machineHost) {
 // host and its members, and sends their messages.
 func (r *machineRun) work(h *machineHost) {
 	r.tick(h)
+	r.read(h)
 	err := errors.Join(r.deliver(h), r.write(h))
 	for _, m := range h.members {
 		if err == nil && !h.off {

@@ -225,6 +225,7 @@ func (r *peersRun) start(s *peerServer) (err error) {
 	h := s.host
 	h.lives++
 	h.off, h.active, h.lastTick, h.writeEnds = false, true, r.ticks(h), 0
+	h.reads = nil
 	o := r.hostOptions(h)
 	s.listed = r.addresses()
 	s.followsSince = r.now
@@ -263,6 +264,7 @@ func (r *peersRun) addresses() (all []string) {
 func (r *peersRun) work(s *peerServer) error {
 	h := s.host
 	r.tick(h)
+	r.read(h)
 	r.fetchSnapshot(s.machineMember, func(id uint64) *machineMember {
 		if i := slices.IndexFunc(r.servers, func(other *peerServer) bool { return other.id == id }); i >= 0 {
 			return r.servers[i].machineMember

@@ -46,6 +46,7 @@ func newPeersPlan(seed uint64) *machinePlan {
 		snapshotBytes: 200 + rng.Int64N(1000),
 	}
 	p.rests = rng.IntN(3) == 0
+	p.slowReads = p.hasSlowReads()
 	faults := []string{eventWipe, eventWipe, eventWipe}
 	for _, kind := range []string{eventKill, eventPower, eventStall, eventSlow, eventCut, eventCut, eventBreak, eventLag, eventAdd, eventStranger} {
 		if rng.IntN(2) == 0 {

@@ -29,6 +29,7 @@ type machinePlan struct {
 	unnamed         bool // the groups begin without an id (unnamed.go)
 	peers           bool // the members have replica.Config.Peers (peers.go)
 	trials          bool // the events are lasting faults and trials (trials.go)
+	slowReads       bool // a leader's reads of old entries take time (slow_reads.go)
 	// nonVoter is the number of the server that has replica.Config.NonVoter, or 0.
 	nonVoter uint64
 	// verifyTicks is the value of replica.Config.VerifyEvery.
@@ -96,6 +97,7 @@ func newPlan(seed uint64) *machinePlan {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	p := &machinePlan{seed: seed, groups: 1, founders: []uint64{3, 3, 3, 3, 1, 2, 5}[rng.IntN(7)], snapshotBytes: 200 + rng.Int64N(3000)}
 	p.rests = rng.IntN(3) == 0
+	p.slowReads = p.hasSlowReads()
 	defer p.addReturns()
 	defer p.unname()
 	defer p.addLasting()
@@ -317,6 +319,7 @@ func (p *machinePlan) text(command func(n uint64) string) string {
 	mention(p.beside, besideSign)
 	mention(p.earlier, earlierSign)
 	mention(p.unnamed, unnamedSign)
+	mention(p.slowReads, slowReadsSign)
 	mention(p.verifyTicks > 0, fmt.Sprintf(verifySign+"%d ticks", p.verifyTicks))
 	b.WriteByte('\n')
 	for _, e := range p.events {
@@ -339,6 +342,8 @@ const (
 	verifySign  = ", verified every "
 	earlierSign = ", from an earlier version"
 	unnamedSign = ", without an id"
+
+	slowReadsSign = ", slow reads"
 )
 
 func parsePlan(text string) (*machinePlan, error) {
@@ -353,6 +358,7 @@ func parsePlan(text string) (*machinePlan, error) {
 		return nil, fmt.Errorf("rafttest: the first line of a schedule is %q: %w", lines[0], err)
 	}
 	p.rests = strings.Contains(lines[0], restsSign)
+	p.slowReads = strings.Contains(lines[0], slowReadsSign)
 	p.beside = strings.Contains(lines[0], besideSign)
 	p.earlier = strings.Contains(lines[0], earlierSign)
 	if _, rest, found := strings.Cut(lines[0], " bytes"); found {
