@@ -49,18 +49,7 @@ func NewRawNode(cfg *Config) (*RawNode, error) {
 	if err != nil {
 		return nil, err
 	}
-	return rawNode(r), nil
-}
-
-// rawNode returns a RawNode with a copy of r. The two share one allocation, which is faster in a
-// process with many members.
-func rawNode(r *raft) *RawNode {
-	block := &struct {
-		RawNode
-		state raft
-	}{state: *r}
-	block.raft = &block.state
-	return &block.RawNode
+	return &RawNode{raft: r}, nil
 }
 
 // Tick advances the member's clock for elections and heartbeats. Call it at regular intervals.

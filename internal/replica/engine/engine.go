@@ -160,9 +160,6 @@ func (e *Engine) Step(in *Input) *Output {
 		e.tick()
 	}
 	for i := 0; i < len(e.dirty); i++ {
-		if next := prefetch.Ahead(e.dirty, i); next != nil {
-			(*next).prefetchNode()
-		}
 		g := e.dirty[i]
 		g.dirty = false
 		g.settle()
@@ -236,9 +233,6 @@ func (e *Engine) deliver(frames []wire.Frame) {
 		e.receivers = append(e.receivers, g)
 	}
 	for i, g := range e.receivers {
-		if next := prefetch.Ahead(e.receivers, i); next != nil && *next != nil {
-			(*next).prefetchNode()
-		}
 		f := &frames[i]
 		if isAboutTrips(f.Kind) {
 			e.receivedTrip(f)
