@@ -23,6 +23,7 @@ func TestMetrics(t *testing.T) {
 		ctx := within(t, 30*time.Second)
 		require.NoError(t, c.Member(1).Lead(ctx, 1))
 		c.stop(3)
+		time.Sleep(time.Second) // or member 3 may get its entries from the leader's queue, and need no snapshot
 		for i := range 100 {
 			c.addAndSettle(1, i+1)
 		}
