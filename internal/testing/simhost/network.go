@@ -133,7 +133,8 @@ func (n *network) Send(to wire.Route, frames []byte) (empty []byte) {
 	if n.version == Later {
 		frames = wire.AppendNumbers(frames, wire.Target{}, wire.LastFrameKind+1, wire.Numbers{})
 	}
-	n.sent = append(n.sent, Frames{To: to.Host, Address: p.link.address, Lane: int(to.Lane), Bytes: frames, Connection: p.link})
+	// A worker may run again within one Host.Step, and then reuses its buffer.
+	n.sent = append(n.sent, Frames{To: to.Host, Address: p.link.address, Lane: int(to.Lane), Bytes: slices.Clone(frames), Connection: p.link})
 	return frames[:0]
 }
 
