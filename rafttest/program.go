@@ -76,7 +76,7 @@ type Server struct {
 	FS raftlog.FS
 	// Dir is the path of the member's data directory, both on the simulated FS and on the real disk. Files
 	// on the real disk keep their unsynced data in a simulated power failure, so a missing sync of those
-	// files is not detected.
+	// files is not detected. A crash falls between two writes to them only by chance.
 	Dir string
 	// Watch enables checks that the member uses the Raft API correctly, like the function that [Watch]
 	// returns. Pass it your complete Config, just before you start the Node or RawNode. Without it, the
@@ -180,6 +180,8 @@ func (p Program) untested(c program.Coverage, n int) (gaps []string) {
 	add(c.Watched == 0, "the contract, because Start does not call Server.Watch")
 	add(c.Watched > 0 && c.Snapshots == 0, "snapshots, because no snapshot was ever sent; compact the log about every 20 entries")
 	add(c.OnFS == 0, "syncs, because no file is on Server.FS")
+	add(c.OnRealFiles > 0, "syncs of the real files below Server.Dir, which keep their unsynced data")
+	add(c.OnRealFiles > 0, "most crashes between two writes to real files, because those cannot be intercepted; %d fell there", c.BetweenRealWrites)
 	add(c.OnFS > 0 && p.SyncTime == 0, "slow disks, because SyncTime is 0")
 	add(c.WithoutFetches > 0, "slow reads of the Storage, because Config.BackgroundFetch is not set")
 	add(c.Reads == 0, "reads, because Process.Query is nil")

@@ -33,6 +33,7 @@ func Run(t *testing.T, cfg Config) Result {
 	EmptyPools()
 
 	r := newRun(cfg, root)
+	defer r.sampler.start()()
 	var bubble atomic.Value
 	bubble.Store("none")
 	ended := make(chan struct{})

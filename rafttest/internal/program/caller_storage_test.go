@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"log/slog"
+	"os"
 	"path/filepath"
 
 	"google.golang.org/protobuf/proto"
@@ -58,6 +59,17 @@ func (c *caller) openLog(logger *slog.Logger) (err error) {
 		c.log = c.disk.Group(1)
 	}
 	return err
+}
+
+func (c *caller) noteApplied() {
+	if c.has("bootstraps until it has applied") {
+		c.Fail(os.WriteFile(filepath.Join(c.Dir, "applied"), nil, 0o600))
+	}
+}
+
+func (c *caller) hasApplied() bool {
+	_, err := os.Stat(filepath.Join(c.Dir, "applied"))
+	return err == nil
 }
 
 func (c *caller) save(rd raft.Ready) error {

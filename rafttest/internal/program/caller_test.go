@@ -96,7 +96,8 @@ func (c *caller) start(logger *slog.Logger) (err error) {
 	}
 	hs, _, _ := c.log.InitialState()
 	c.replayTo = hs.GetCommit()
-	if hs.GetTerm() > 0 || c.Join && !c.has("a joiner bootstraps") {
+	isNew := hs.GetTerm() == 0 || c.has("bootstraps until it has applied") && !c.hasApplied()
+	if !isNew || c.Join && !c.has("a joiner bootstraps") {
 		peers = nil
 	}
 	switch {
@@ -208,6 +209,7 @@ func (c *caller) apply(e *raftpb.Entry) {
 			c.snapshotAt = raft.NoLimit / 2 // no snapshot may follow
 		} else {
 			c.conf = conf
+			c.noteApplied()
 		}
 	}
 	id, key, isCommand := strings.Cut(string(e.Data), " ")

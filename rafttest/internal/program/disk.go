@@ -3,7 +3,6 @@ package program
 import (
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"sync"
 
@@ -123,37 +122,4 @@ func (f file) Sync() error {
 func (f file) Truncate(size int64) error {
 	f.disk.before(memfs.Write)
 	return f.File.(interface{ Truncate(int64) error }).Truncate(size)
-}
-
-// realDir is a server's directory on the real disk.
-type realDir string
-
-func (d realDir) hasFiles() (found bool) {
-	// An error means that the program has just removed something.
-	_ = filepath.WalkDir(string(d), func(_ string, entry fs.DirEntry, err error) error {
-		found = found || err != nil || !entry.IsDir()
-		return nil
-	})
-	return found
-}
-
-func (d realDir) copyPath() string { return string(d) + ".at-crash" }
-
-// save copies the files.
-func (d realDir) save() error { return os.CopyFS(d.copyPath(), os.DirFS(string(d))) }
-
-// restore replaces the files by their copy. Without a copy, it removes them.
-func (d realDir) restore() error {
-	_, err := os.Stat(d.copyPath())
-	saved := err == nil
-	if !saved && !d.hasFiles() {
-		return nil
-	}
-	if err := os.RemoveAll(string(d)); err != nil {
-		return err
-	}
-	if saved {
-		return os.Rename(d.copyPath(), string(d))
-	}
-	return os.Mkdir(string(d), 0o700)
 }

@@ -18,6 +18,7 @@ var episodes = []func(*run){
 	(*run).crashVoter,
 	(*run).orphanProposals,
 	(*run).interruptWrites,
+	(*run).interruptRealWrites,
 	(*run).interruptCompaction,
 	(*run).deposeLeader,
 	(*run).deposeLeader,
@@ -180,6 +181,29 @@ func (r *run) interruptWrites() {
 	}
 	r.traps.set(onEvent(watch.AcksEntries).on(s), crashing(powerLost))
 	r.await(1, r.traps.isSprung)
+}
+
+// interruptRealWrites crashes a member with real files while it saves entries. From the second time
+// on, it is catching up, so the commit index of its write covers the entries of the same write.
+func (r *run) interruptRealWrites() {
+	s := r.follower()
+	for range 5 {
+		if p := s.serving(); p == nil || !p.hasRealFiles() {
+			return
+		}
+		r.traps.set(onEvent(watch.GetsEntries).on(s), crashing(killed))
+		r.burst(r.leader(), 4, r.timeout()/6)
+		r.await(1, r.traps.isSprung)
+		r.await(2, s.isUp)
+	}
+}
+
+// interruptBootstrap kills a member that has saved its first entries, but has not applied them. It does so only for
+// odd seeds, so that the first run of a wrong setup fails without any fault.
+func (r *run) interruptBootstrap() {
+	if r.Seed%2 == 1 {
+		r.traps.set(onEvent(watch.AppliesChange).on(r.anyServer()), crashing(killed))
+	}
 }
 
 // interruptCompaction crashes members during work on their disks that no Ready has asked for.

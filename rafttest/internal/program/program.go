@@ -9,8 +9,10 @@
 //	bubble.go    virtual time, hangs and leaked goroutines
 //	stacks.go    says where those goroutines are
 //	clock.go     random times that depend only on the seed
-//	server.go    starts and crashes processes
-//	disk.go      their files
+//	server.go    starts processes
+//	crash.go     ends them, and copies their disks
+//	disk.go      their files on Server.FS
+//	realdir.go   their real files
 //	network.go   their connections
 //	clients.go   calls
 //	history.go   their record
@@ -91,6 +93,8 @@ type Coverage struct {
 	Watched, OnFS, Linearizable int
 	// WithoutFetches counts the watched runs in which no member has Config.BackgroundFetch.
 	WithoutFetches int
+	// OnRealFiles counts the runs with files below Server.Dir, and BetweenRealWrites the crashes amid writes to those.
+	OnRealFiles, BetweenRealWrites int
 }
 
 // Add adds the counts of another run.
@@ -103,6 +107,8 @@ func (c *Coverage) Add(other Coverage) {
 	c.Removals += other.Removals
 	c.Watched += other.Watched
 	c.OnFS += other.OnFS
+	c.OnRealFiles += other.OnRealFiles
+	c.BetweenRealWrites += other.BetweenRealWrites
 	c.Linearizable += other.Linearizable
 	c.WithoutFetches += other.WithoutFetches
 }
@@ -127,6 +133,7 @@ type run struct {
 	watch   *watch.Cluster
 	history history
 	traps   traps
+	sampler sampler
 	journal journal
 
 	// Only the driver uses these.
@@ -160,6 +167,7 @@ func (r *run) drive() {
 	for id := range uint64(r.Members) {
 		r.addServer(id+1, initial, false)
 	}
+	r.interruptBootstrap()
 	r.warmUp()
 	r.traps.allowProbes()
 	for _, i := range r.rand.Perm(len(episodes)) {

@@ -38,7 +38,12 @@ func (r *run) warmUp() {
 		}
 	}
 	r.measureElectionTimeout(first)
-	r.requireProgress(rule.Setup, "without any fault", nil)
+	if r.journal.result().Crashes > 0 {
+		r.requireProgress(rule.Recovery, "after a crash during the bootstrap", nil)
+	} else {
+		r.requireProgress(rule.Setup, "without any fault", nil)
+	}
+	r.traps.set(nil, nil)
 	for _, s := range r.servers {
 		if r.ctx.Err() == nil && r.journal.result().Watched > 0 && !s.status().Watched() {
 			r.fail(rule.Setup.Findingf("member %d is not watched: start it from the Config that you pass to Server.Watch, "+

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -34,8 +33,7 @@ type server struct {
 
 // process is one call of Config.Start. It implements watch.Server.
 //
-// Goroutines cannot be killed, and many programs panic at an error of their disk. So a crash copies the disk
-// for the next process, and cuts this one off from the network. It runs on until Close, but nothing that it does counts.
+// After a crash, it runs on until Close, but nothing that it does counts.
 type process struct {
 	*disk
 	server  *server
@@ -47,25 +45,14 @@ type process struct {
 	// calls counts the running calls of api.
 	calls atomic.Int64
 
-	crashOnce sync.Once
-	crashed   atomic.Bool
+	crashed atomic.Bool
 	// ctx is cancelled when the crash is complete. Then ending is set.
 	ctx    context.Context
 	cancel context.CancelFunc
 	ending ending
-	// remains is the disk of the next process.
-	remains *memfs.FS
+	// remains has the disks of the next process.
+	remains remains
 }
-
-// ending is the way in which a process ends.
-type ending string
-
-const (
-	killed     ending = "is killed"
-	powerLost  ending = "loses power, and all unsynced data"
-	writesTorn ending = "loses power, and some unsynced data"
-	shutDown   ending = "shuts down"
-)
 
 func (r *run) addServer(id uint64, members map[uint64]string, join bool) *server {
 	s := &server{run: r, id: id, members: members, join: join, dir: realDir(filepath.Join(r.root, fmt.Sprint("member-", id)))}
@@ -88,10 +75,11 @@ func (s *server) supervise() {
 		select {
 		case <-p.ctx.Done():
 		case <-r.ctx.Done():
-			p.crashNow(shutDown, "", false)
+			p.crash(shutDown, "")
+			<-p.ctx.Done()
 		}
 		p.close()
-		files = p.remains
+		files = p.remains.files
 	}
 }
 
@@ -184,45 +172,6 @@ func (p *process) stopped(what string, err error) {
 
 func (p *process) Crashed() bool { return p.crashed.Load() }
 
-// crash may be called by any goroutine, also one of the program. when describes the moment, for the timeline.
-func (p *process) crash(how ending, when string) {
-	if how == shutDown && p.api.Load() == nil {
-		how = killed
-	}
-	if how != shutDown && p.server.dir.hasFiles() {
-		// Real files cannot be copied atomically. But at the next instant, all goroutines of the program wait.
-		time.AfterFunc(time.Nanosecond, func() { p.crashNow(how, when, true) })
-		return
-	}
-	p.crashNow(how, when, false)
-}
-
-// crashNow copies the disk last. So all that the process has promised to others is in the copy, if it was synced.
-func (p *process) crashNow(how ending, when string, realFiles bool) {
-	p.crashOnce.Do(func() {
-		s, r := p.server, p.server.run
-		defer p.cancel()
-		if realFiles {
-			s.check(s.dir.save())
-		}
-		p.crashed.Store(true)
-		p.net.Kill(how == powerLost || how == writesTorn)
-		p.ending = how
-		r.note("member %d %s%s", s.id, how, when)
-		if how == shutDown {
-			return
-		}
-		r.journal.count(func(c *Coverage) { c.Crashes++ })
-		p.remains = p.files.Clone()
-		switch how {
-		case powerLost:
-			p.remains.PowerFailure(nil, 0)
-		case writesTorn:
-			p.remains.PowerFailure(r.clock.stream(r.clock.noise(sourceDisk, s.id)), 0.5)
-		}
-	})
-}
-
 // close ends a crashed process. It first lets the calls return, whose contexts are cancelled.
 func (p *process) close() {
 	s, r := p.server, p.server.run
@@ -236,9 +185,9 @@ func (p *process) close() {
 		r.guard(s.id, "Close", rule.CleanShutdown, func() { _ = api.Close() }) // it may fail, because the network is gone
 	}
 	if p.ending == shutDown {
-		p.remains = p.files.Clone()
+		p.remains.files = p.files.Clone()
 	} else {
-		s.check(s.dir.restore())
+		s.check(s.dir.restore(p.remains.real))
 	}
 	if p.isUsed() {
 		r.journal.count(func(c *Coverage) { c.OnFS = 1 })

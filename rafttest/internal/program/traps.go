@@ -21,6 +21,8 @@ func (m moment) describe() string {
 	switch {
 	case m.op != "":
 		return `, just before the disk operation "` + string(m.op) + `"`
+	case m.event.Kind == watch.AppliesChange:
+		return ", during ApplyConfChange"
 	case m.event.Kind >= watch.AcksSnapshot:
 		return afterAck
 	}
@@ -103,5 +105,11 @@ func (when trigger) thenDiskOps(n int) trigger {
 
 // crashing returns a fault that crashes the process whose moment it is.
 func crashing(how ending) func(moment) {
-	return func(m moment) { m.crash(how, m.describe()) }
+	return func(m moment) {
+		if m.event.Kind == watch.GetsEntries || m.event.Kind == watch.GetsSnapshot {
+			m.crashInWrite(how)
+		} else {
+			m.crash(how, m.describe())
+		}
+	}
 }

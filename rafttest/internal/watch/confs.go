@@ -138,6 +138,7 @@ func (m *member) ConfChanged(applied raftpb.ConfChangeI, cs *raftpb.ConfState) {
 	switch {
 	case i >= 0:
 		m.changes[i].result = &result
+		m.notice(Event{Kind: AppliesChange})
 	case m.settingUp:
 		m.conf = result
 	case result.text != m.inForce.text:

@@ -84,6 +84,8 @@ const (
 	Leads                              // Number is the term
 	SendsSnapshot                      // Number is its index
 	GetsSnapshot                       // in a Ready; Number is its index
+	GetsEntries                        // to save, in a Ready
+	AppliesChange                      // the caller waits in ApplyConfChange
 
 	// The caller acknowledges a write with MustSync. The first kind that fits counts.
 	AcksSnapshot
