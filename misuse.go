@@ -1,10 +1,9 @@
 package raft
 
 import (
-	"slices"
-
 	"google.golang.org/protobuf/proto"
 
+	"github.com/raft/raft/internal/confchange"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -12,7 +11,7 @@ import (
 // protocol.
 type misuse struct {
 	// owed are the configuration changes that were handed out, and wait for ApplyConfChange.
-	owed []*raftpb.Entry
+	owed confchange.Backlog
 	// Without Config.Applied, a caller may restore a later state, and skip the entries up to it by
 	// itself. replayedTo is then the commit index at start.
 	replayedTo uint64
@@ -36,7 +35,7 @@ const (
 const firstWriteReportedAfter = 40
 
 func (m *misuse) isNeeded(now, applied uint64) bool {
-	return len(m.owed) > 0 || m.logged != 0 || applied < m.replayedTo || now < m.firstWrite.endsAt
+	return !m.owed.Empty() || m.logged != 0 || applied < m.replayedTo || now < m.firstWrite.endsAt
 }
 
 // checksMisuse reports whether a mistake could be logged.
@@ -66,13 +65,12 @@ func (r *raft) noteOwedChanges(committed []*raftpb.Entry) {
 	m := r.ensureMisuse()
 	for _, e := range committed {
 		if e.GetType() != raftpb.EntryNormal {
-			m.owed = append(m.owed, e)
+			m.owed.Add(e)
 		}
 	}
 }
 
-// checkChangeIsOwed is called before ApplyConfChange takes effect. A change that matches no owed
-// one stands for the first, because a caller may edit it.
+// checkChangeIsOwed is called before ApplyConfChange takes effect.
 func (r *raft) checkChangeIsOwed(cc raftpb.ConfChangeI) {
 	if !r.checksMisuse() {
 		return
@@ -80,20 +78,12 @@ func (r *raft) checkChangeIsOwed(cc raftpb.ConfChangeI) {
 	defer r.freeStalls()
 	// A caller may give a member a fixed configuration before it begins to work.
 	settingUp := r.clock.now == 0 && r.lead == None && r.log.applyingIndex == 0
-	switch m := r.ensureMisuse(); {
-	case len(m.owed) > 0:
-		i := max(0, slices.IndexFunc(m.owed, func(e *raftpb.Entry) bool { return holdsChange(e, cc) }))
-		m.owed = slices.Delete(m.owed, i, i+1)
-	case !settingUp && r.wouldChangeConfig(cc):
+	entry := r.ensureMisuse().owed.Take(cc)
+	if entry == nil && !settingUp && r.wouldChangeConfig(cc) {
 		r.logOnce(misplacedApplyConfChange, "ApplyConfChange was called without a committed change to apply, which can cause two leaders",
 			"remedy", "use ProposeConfChange, and call ApplyConfChange for its entry in CommittedEntries, before Advance or AckApply",
 			"change", raftpb.DescribeConfChange(cc), "applied", r.log.applied)
 	}
-}
-
-func holdsChange(e *raftpb.Entry, cc raftpb.ConfChangeI) bool {
-	held, err := raftpb.DecodeConfChange(e)
-	return err == nil && proto.Equal(held.AsV2(), cc.AsV2())
 }
 
 // checkChangesAreApplied is called before the entries up to index count as applied.
@@ -101,9 +91,8 @@ func (r *raft) checkChangesAreApplied(index uint64) {
 	if r.stalls == nil {
 		return
 	}
-	for m := &r.stalls.misuse; len(m.owed) > 0 && m.owed[0].GetIndex() <= index; {
-		skipped := m.owed[0]
-		m.owed = m.owed[1:]
+	m := &r.stalls.misuse
+	for skipped := m.owed.TakeUpTo(index); skipped != nil; skipped = m.owed.TakeUpTo(index) {
 		cc, err := raftpb.DecodeConfChange(skipped)
 		if err == nil && skipped.GetIndex() > m.replayedTo && !r.maySkipChanges() && r.wouldChangeConfig(cc) {
 			r.logOnce(missingApplyConfChange, "a configuration change was acknowledged without ApplyConfChange, so this member has the wrong voters",

@@ -1,10 +1,10 @@
 package raft
 
 import (
+	"container/heap"
 	"context"
 	"fmt"
 	"slices"
-	"sort"
 	"sync/atomic"
 )
 
@@ -174,30 +174,33 @@ type appliedWaiter struct {
 	done      chan struct{}
 }
 
-// appliedWaiters are sorted by index.
+// appliedWaiters is a heap, with the lowest index first.
 type appliedWaiters []*appliedWaiter
 
-// upTo returns the number of waiters for an index or a lower one.
-func (ws appliedWaiters) upTo(index uint64) int {
-	return sort.Search(len(ws), func(i int) bool { return ws[i].index > index })
+func (ws appliedWaiters) Len() int           { return len(ws) }
+func (ws appliedWaiters) Less(i, j int) bool { return ws[i].index < ws[j].index }
+func (ws appliedWaiters) Swap(i, j int)      { ws[i], ws[j] = ws[j], ws[i] }
+func (ws *appliedWaiters) Push(w any)        { *ws = append(*ws, w.(*appliedWaiter)) }
+
+func (ws *appliedWaiters) Pop() any {
+	last := len(*ws) - 1
+	w := (*ws)[last]
+	*ws = slices.Delete(*ws, last, last+1)
+	return w
 }
 
 func (ws *appliedWaiters) add(w *appliedWaiter) {
-	if len(*ws) == cap(*ws) { // so the list grows only for callers that still wait
+	if len(*ws) == cap(*ws) { // so the heap grows only for callers that still wait
 		*ws = slices.DeleteFunc(*ws, func(w *appliedWaiter) bool { return w.abandoned.Load() })
 		*ws = slices.Grow(*ws, len(*ws))
+		heap.Init(ws)
 	}
-	*ws = slices.Insert(*ws, ws.upTo(w.index), w)
+	heap.Push(ws, w)
 }
 
 // settle wakes the waiters whose index is applied.
 func (ws *appliedWaiters) settle(applied uint64) {
-	if len(*ws) == 0 {
-		return
+	for len(*ws) > 0 && (*ws)[0].index <= applied {
+		close(heap.Pop(ws).(*appliedWaiter).done)
 	}
-	n := ws.upTo(applied)
-	for _, w := range (*ws)[:n] {
-		close(w.done)
-	}
-	*ws = slices.Delete(*ws, 0, n)
 }

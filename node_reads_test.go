@@ -1,6 +1,8 @@
 package raft
 
 import (
+	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -16,4 +18,55 @@ func TestNodeForgetsAbandonedWaitApplied(t *testing.T) {
 	}
 	require.Less(t, len(waiters), 10)
 	require.Contains(t, waiters, patient)
+}
+
+// The cost is the number of waiters that change their place. In a sorted list, that is up to n/2
+// for each call.
+func TestNodeWaitAppliedMovesFewWaiters(t *testing.T) {
+	const n = 1000
+	for name, indexes := range map[string]func(i int) int{
+		"ascending":  func(i int) int { return i },
+		"descending": func(i int) int { return n - 1 - i },
+		"random":     func(i int) int { return rand.New(rand.NewPCG(uint64(i), 0)).IntN(n) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			var waiters appliedWaiters
+			moves := 0
+			countMoves := func(call func()) {
+				before := slices.Clone(waiters)
+				call()
+				for i := range min(len(before), len(waiters)) {
+					if before[i] != waiters[i] {
+						moves++
+					}
+				}
+			}
+			var patient []*appliedWaiter
+			for i := range n {
+				w := &appliedWaiter{index: uint64(indexes(i)), done: make(chan struct{})}
+				countMoves(func() { waiters.add(w) })
+				if i%5 == 0 {
+					w.abandoned.Store(true)
+				} else {
+					patient = append(patient, w)
+				}
+			}
+			for applied := range uint64(n) {
+				countMoves(func() { waiters.settle(applied) })
+				wrong := func(w *appliedWaiter) bool { return isClosed(w.done) != (w.index <= applied) }
+				require.False(t, slices.ContainsFunc(patient, wrong), "at index %d", applied)
+			}
+			require.Empty(t, waiters)
+			require.Less(t, moves, 30*n)
+		})
+	}
+}
+
+func isClosed(done chan struct{}) bool {
+	select {
+	case <-done:
+		return true
+	default:
+		return false
+	}
 }

@@ -1,12 +1,16 @@
 package protocoltests
 
 import (
+	"fmt"
+	"log/slog"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/allocs"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -48,6 +52,54 @@ func TestMisuseIsLoggedOnce(t *testing.T) {
 			assert.Equal(t, len(tt.want), log.count("remedy="), log.String())
 		})
 	}
+}
+
+func TestMisuseChecksAReplayInLinearTime(t *testing.T) {
+	for name, edit := range map[string]func(i, n int, cc raftpb.ConfChangeI) raftpb.ConfChangeI{
+		"all are applied":  func(_, _ int, cc raftpb.ConfChangeI) raftpb.ConfChangeI { return cc },
+		"all are rejected": func(int, int, raftpb.ConfChangeI) raftpb.ConfChangeI { return &raftpb.ConfChange{} },
+		"the first half is skipped": func(i, n int, cc raftpb.ConfChangeI) raftpb.ConfChangeI {
+			if i < n/2 {
+				return nil
+			}
+			return cc
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			allocs.RequireLinear(t, 300, func(n int) func() {
+				cfg := &raft.Config{ID: 1, Storage: logOfChanges(t, n), Applied: 1, Logger: slog.New(slog.DiscardHandler)}
+				node, err := raft.NewRawNode(cfg)
+				require.NoError(t, err)
+				return func() {
+					rd, err := node.Ready()
+					require.NoError(t, err)
+					require.Len(t, rd.CommittedEntries, n)
+					for i, e := range rd.CommittedEntries {
+						cc, err := raftpb.DecodeConfChange(e)
+						if cc = edit(i, n, cc); err == nil && cc != nil {
+							_, err = node.ApplyConfChange(cc)
+						}
+						require.NoError(t, err)
+					}
+					node.Advance()
+				}
+			})
+		})
+	}
+}
+
+// logOfChanges returns a snapshot at index 1, and n different committed changes after it.
+func logOfChanges(t *testing.T, n int) *raft.MemoryStorage {
+	var entries []*raftpb.Entry
+	for i := range uint64(n) {
+		data, err := proto.Marshal(&raftpb.ConfChange{Type: raftpb.ConfChangeUpdateNode, NodeId: 1, Context: fmt.Append(nil, i)})
+		require.NoError(t, err)
+		entries = append(entries, &raftpb.Entry{Index: i + 2, Term: 1, Type: raftpb.EntryConfChange, Data: data})
+	}
+	meta := &raftpb.SnapshotMetadata{Index: 1, Term: 1, ConfState: &raftpb.ConfState{Voters: []uint64{1}}}
+	disk := raft.NewMemoryStorage()
+	require.NoError(t, disk.Save(&raftpb.Snapshot{Metadata: meta}, entries, &raftpb.HardState{Term: 1, Commit: uint64(n + 1)}))
+	return disk
 }
 
 func performAsCaller(node *raft.RawNode, disk *raft.MemoryStorage, step rune) error {
