@@ -234,7 +234,7 @@ func (r *raft) forwardProposal(proposed *raftpb.Message) error {
 	size := payloadBytes(proposed.Entries)
 	switch {
 	case r.lead == None:
-		return dropped(DropNoLeader)
+		return r.dropWithoutLeader()
 	case r.cfg.DisableProposalForwarding:
 		return dropped(DropForwardingDisabled)
 	case size > r.cfg.MaxProposalSize:

@@ -327,7 +327,7 @@ func stepCandidate(r *raft, m *raftpb.Message) error {
 		r.becomeFollower(m.Term, m.From)
 		return stepFollower(r, m)
 	case raftpb.MsgProp:
-		return dropped(DropNoLeader)
+		return r.dropWithoutLeader()
 	case raftpb.MsgTransferLeader:
 		return &TransferError{Target: m.From, Reason: "no leader is known"}
 	case raftpb.MsgReadIndex:

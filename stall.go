@@ -20,7 +20,9 @@ type stalls struct {
 	campaign stall
 	// leader: this member refuses messages of a leader. rival: they come from a second leader.
 	leader, rival stall
-	misuse        misuse
+	// proposals: this member drops proposals, because it knows no leader.
+	proposals stall
+	misuse    misuse
 }
 
 // stall is an error that recurs. The numbers are ticks.
@@ -125,13 +127,26 @@ func (r *raft) rivalHeard(m *raftpb.Message, err error) {
 	}
 }
 
+// dropWithoutLeader returns the error for a proposal while no leader is known. A caller that ignores
+// this error waits for its command in vain, so the first drop of a series is also logged.
+func (r *raft) dropWithoutLeader() error {
+	err := dropped(DropNoLeader)
+	if r.cfg.Logger == silent {
+		return err
+	}
+	if r.ensureStalls().proposals.recur(err, r.clock.now, uint64(r.cfg.ElectionTick), 0) {
+		r.logger().Info("dropping proposals, because no leader is known", "term", r.term)
+	}
+	return err
+}
+
 // freeStalls frees the memory of the stalls if all are over.
 func (r *raft) freeStalls() {
 	s := r.stalls
 	if s == nil || s.misuse.isNeeded(r.clock.now, r.log.applied) {
 		return
 	}
-	if r.clock.now >= max(s.campaign.endsAt, s.leader.endsAt, s.rival.endsAt) {
+	if r.clock.now >= max(s.campaign.endsAt, s.leader.endsAt, s.rival.endsAt, s.proposals.endsAt) {
 		r.stalls = nil
 	}
 }

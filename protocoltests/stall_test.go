@@ -107,3 +107,25 @@ func TestStallOfMemberThatRefusesItsLeader(t *testing.T) {
 		})
 	}
 }
+
+func TestProposalsWithoutLeaderAreLoggedSparingly(t *testing.T) {
+	var log errorLog
+	node, err := raft.NewRawNode(&raft.Config{ID: 1, Storage: logOfChanges(t, 0), Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	require.NoError(t, err)
+	proposeFor := func(ticks int) (logged int) {
+		for range ticks {
+			droppedFor(t, raft.DropNoLeader, node.Propose([]byte("x")))
+			node.Skip(1) // starts no election
+		}
+		return log.count("dropping proposals, because no leader is known")
+	}
+	assert.Equal(t, 1, proposeFor(1), "the first drop")
+	assert.Equal(t, 1, proposeFor(900), "further drops")
+	assert.Equal(t, 2, proposeFor(200), "after 100 election timeouts")
+	node.Skip(30)
+	assert.Equal(t, 3, proposeFor(1), "after a pause")
+	require.NoError(t, node.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, To: 1, Term: 2}))
+	node.Skip(30)
+	require.NoError(t, node.Propose([]byte("x")))
+	assert.Equal(t, 3, log.count("dropping"), "with a leader")
+}
