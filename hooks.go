@@ -50,12 +50,6 @@ func (r *raft) observeAwaitedFetches() {
 	r.observer.FetchesAwaited(members)
 }
 
-func (r *raft) observeFetched(res FetchResult) {
-	r.observer.Fetched(corehooks.FetchResult{
-		For: res.Fetch.For, WantsSnapshot: res.Fetch.wantsSnapshot(), Snapshot: res.Snapshot, Err: res.Err,
-	})
-}
-
 func (r hooks) leads() bool { return r.state == StateLeader && r.failed == nil }
 
 func (r hooks) SetApplyLimit(bytes uint64) { r.cfg.MaxCommittedSizePerReady = bytes }

@@ -40,14 +40,6 @@ type Ready struct {
 	Leads bool
 }
 
-// FetchResult has the parts of raft.FetchResult that an Observer needs.
-type FetchResult struct {
-	For           uint64
-	WantsSnapshot bool
-	Snapshot      *raftpb.Snapshot
-	Err           error
-}
-
 // SlowReads delays the fetches of a member, in the places where its caller holds no lock or need
 // not wait.
 type SlowReads interface {
@@ -74,7 +66,7 @@ type Observer interface {
 	// Stepped follows a call of Step.
 	Stepped(m *raftpb.Message, err error)
 	// Offered is called before the caller can see a Ready. A Node may replace its offer by one with
-	// more work.
+	// more work. It changes no element of a slice that it has offered.
 	Offered(Ready)
 	// Taken says that the caller has received the last offer. The caller of a Node may be working
 	// on it already.
@@ -99,8 +91,11 @@ type Observer interface {
 	FetchesAwaited(members []uint64)
 	// FetchesTaken says that the caller has called TakeFetches.
 	FetchesTaken()
-	// Fetched is called before the member acts on the result of a Fetch.
-	Fetched(FetchResult)
+	// Fetched gives Fetch.For of a result, before the member acts on it.
+	Fetched(member uint64)
+	// SnapshotRead gives the results of Storage.Snapshot, which the member has read or fetched for a
+	// follower.
+	SnapshotRead(snapshot *raftpb.Snapshot, err error)
 	// Stopped gives the fatal error of the member.
 	Stopped(err error)
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/corehooks"
 	"github.com/raft/raft/rafttest/internal/rule"
 )
 
@@ -46,13 +45,10 @@ func (m *member) FetchesTaken() {
 	m.fetches.takenAt = m.signs.ticks
 }
 
-func (m *member) Fetched(res corehooks.FetchResult) {
+func (m *member) Fetched(id uint64) {
 	m.lock()
 	defer m.unlock()
-	delete(m.fetches.awaited, res.For)
-	if res.WantsSnapshot {
-		m.checkStoredSnapshot(res.Snapshot, res.Err)
-	}
+	delete(m.fetches.awaited, id)
 }
 
 // suspectFetch looks for a result that the member has needed since before a tick.
