@@ -3,9 +3,8 @@ package watch
 import (
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/raft/raft/internal/confchange"
 	"github.com/raft/raft/raftpb"
@@ -78,25 +77,39 @@ func (h *confHistory) add(s span) (conflict *span) {
 
 // change is a committed configuration change, or a snapshot, that the caller has not acknowledged.
 type change struct {
-	index    uint64
-	proposed raftpb.ConfChangeI // nil for a snapshot
+	index uint64
+	// entry and proposed are nil for a snapshot.
+	entry    *raftpb.Entry
+	proposed raftpb.ConfChangeI
 	// result is nil until the caller calls ApplyConfChange.
 	result *conf
 }
 
-func changesIn(snapshot *raftpb.Snapshot, committed []*raftpb.Entry) (changes []change) {
-	if meta := snapshot.GetMetadata(); meta != nil {
-		changes = append(changes, change{index: meta.Index, result: new(confOf(meta.ConfState))})
-	}
-	for _, e := range committed {
+func changesIn(entries []*raftpb.Entry) (changes []change) {
+	for _, e := range entries {
 		if e.Type == raftpb.EntryNormal {
 			continue
 		}
 		if proposed, err := raftpb.DecodeConfChange(e); err == nil {
-			changes = append(changes, change{index: e.Index, proposed: proposed})
+			changes = append(changes, change{index: e.Index, entry: e, proposed: proposed})
 		}
 	}
 	return changes
+}
+
+func changesUpTo(changes []change, index uint64) []change {
+	return changes[:sort.Search(len(changes), func(i int) bool { return changes[i].index > index })]
+}
+
+// takeChanges notes the changes of the offer that the caller has received.
+func (m *member) takeChanges() {
+	if meta := m.offer.Snapshot.GetMetadata(); meta != nil {
+		m.changes = append(m.changes, change{index: meta.Index, result: new(confOf(meta.ConfState))})
+	}
+	m.changes = append(m.changes, m.offer.changes...)
+	for _, c := range m.offer.changes {
+		m.owed.Add(c.entry)
+	}
 }
 
 // bootstrap describes the first call of Bootstrap in a cluster.
@@ -109,7 +122,7 @@ func (m *member) Bootstrapped(entries []*raftpb.Entry) {
 	m.lock()
 	defer m.unlock()
 	var peers []string
-	for _, c := range changesIn(nil, entries) {
+	for _, c := range changesIn(entries) {
 		added := c.proposed.(*raftpb.ConfChange)
 		peer := fmt.Sprint(added.NodeId)
 		if len(added.Context) > 0 {
@@ -131,13 +144,10 @@ func (m *member) ConfChanged(applied raftpb.ConfChangeI, cs *raftpb.ConfState) {
 	m.lock()
 	defer m.unlock()
 	result := confOf(cs)
-	i := slices.IndexFunc(m.changes, func(c change) bool { return c.result == nil && proto.Equal(c.proposed.AsV2(), applied.AsV2()) })
-	if i < 0 { // the caller may have edited the change
-		i = slices.IndexFunc(m.changes, func(c change) bool { return c.result == nil })
-	}
-	switch {
-	case i >= 0:
-		m.changes[i].result = &result
+	switch entry := m.owed.Take(applied); {
+	case entry != nil:
+		earlier := changesUpTo(m.changes, entry.Index-1)
+		m.changes[len(earlier)].result = &result
 		m.notice(Event{Kind: AppliesChange})
 	case m.settingUp:
 		m.conf = result
@@ -150,16 +160,18 @@ func (m *member) ConfChanged(applied raftpb.ConfChangeI, cs *raftpb.ConfState) {
 
 // acknowledgeChanges checks the configurations that the member has had after m.applied, up to an index.
 func (m *member) acknowledgeChanges(index uint64) {
-	for i, c := range slices.Backward(m.changes) {
-		if c.proposed == nil && c.index <= index { // the caller need not apply the entries before a snapshot
-			m.changes = m.changes[i:]
+	done := changesUpTo(m.changes, index)
+	m.changes = m.changes[len(done):]
+	for m.owed.TakeUpTo(index) != nil {
+	}
+	for i, c := range slices.Backward(done) {
+		if c.proposed == nil { // the caller need not apply the entries before a snapshot
+			done = done[i:]
 			break
 		}
 	}
 	from := m.applied + 1
-	n := 0
-	for ; n < len(m.changes) && m.changes[n].index <= index; n++ {
-		c := m.changes[n]
+	for _, c := range done {
 		if c.proposed == nil {
 			m.enforce(*c.result)
 		} else {
@@ -174,7 +186,6 @@ func (m *member) acknowledgeChanges(index uint64) {
 				c.index, raftpb.DescribeConfChange(c.proposed))
 		}
 	}
-	m.changes = slices.Delete(m.changes, 0, n)
 	m.recordConf(from, index)
 }
 

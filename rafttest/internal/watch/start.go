@@ -26,6 +26,7 @@ type start struct {
 func (c *Cluster) start(s corehooks.Start, server Server) *member {
 	m := &member{cluster: c, id: s.ID, storage: s.Storage.(raft.Storage), server: server, first: 1}
 	m.signs.unreported = map[uint64]bool{}
+	m.writes.held = map[fact]uint64{}
 	m.conf = confOf(s.ConfState)
 	m.inForce = m.conf
 	m.settingUp = len(m.conf.Voters) == 0

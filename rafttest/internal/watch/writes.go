@@ -1,7 +1,7 @@
 package watch
 
 import (
-	"slices"
+	"sort"
 
 	"github.com/raft/raft/internal/corehooks"
 	"github.com/raft/raft/raftpb"
@@ -38,6 +38,8 @@ type writes struct {
 	unsynced bool
 	// pending are the writes that were offered, and whose acknowledgement the core has not handled.
 	pending []write
+	// held has the mark of the pending write for which each result of TakeAcks waits.
+	held map[fact]uint64
 }
 
 // latest returns the state after all offered writes.
@@ -49,7 +51,8 @@ func (ws *writes) latest() durable {
 }
 
 // offer adds the write of a Ready with MustSync. It replaces an earlier offer with the same mark.
-func (ws *writes) offer(rd *corehooks.Ready, diskClock uint64) {
+func (ws *writes) offer(o *offer, diskClock uint64) {
+	rd := &o.Ready
 	w := write{mark: rd.Mark, kind: AcksCommit, entries: rd.Entries, offeredAt: diskClock}
 	if n := len(ws.pending); n > 0 && ws.pending[n-1].mark == rd.Mark {
 		w.kind = ws.pending[n-1].kind
@@ -69,10 +72,8 @@ func (ws *writes) offer(rd *corehooks.Ready, diskClock uint64) {
 		w.result.last = rd.Entries[len(rd.Entries)-1].Index
 		ws.release(rd.Entries[0].Index - 1)
 	}
-	for _, e := range rd.CommittedEntries {
-		if e.Type != raftpb.EntryNormal {
-			w.result.commit = e.Index
-		}
+	if n := len(o.changes); n > 0 {
+		w.result.commit = o.changes[n-1].index
 	}
 	ws.pending = append(ws.pending, w)
 }
@@ -106,43 +107,42 @@ func (ws *writes) release(index uint64) {
 
 // promise takes the writes up to a mark as durable. It returns an event for each new one.
 func (ws *writes) promise(mark uint64, disk Server) (events []Event) {
-	for _, w := range ws.pending[:ws.count(mark)] {
-		if w.mark > ws.promisedMark {
-			ws.promised = w.result
-			ws.promisedMark = w.mark
-			some, all := disk.SyncedSince(w.offeredAt)
-			ws.unsynced = !some
-			events = append(events, Event{Kind: w.kind, Unsynced: !some || !all})
-		}
+	if mark <= ws.promisedMark {
+		return nil
+	}
+	for _, w := range ws.pending[ws.count(ws.promisedMark):ws.count(mark)] {
+		ws.promised = w.result
+		ws.promisedMark = w.mark
+		some, all := disk.SyncedSince(w.offeredAt)
+		ws.unsynced = !some
+		events = append(events, Event{Kind: w.kind, Unsynced: !some || !all})
 	}
 	return events
 }
 
 // count returns the number of pending writes up to a mark.
-func (ws *writes) count(mark uint64) (n int) {
-	for n < len(ws.pending) && ws.pending[n].mark <= mark {
-		n++
-	}
-	return n
+func (ws *writes) count(mark uint64) int {
+	return sort.Search(len(ws.pending), func(i int) bool { return ws.pending[i].mark > mark })
 }
 
 // finish removes the writes up to a mark.
-func (ws *writes) finish(mark uint64) { ws.pending = slices.Delete(ws.pending, 0, ws.count(mark)) }
+func (ws *writes) finish(mark uint64) {
+	done := ws.pending[:ws.count(mark)]
+	ws.pending = ws.pending[len(done):]
+	for _, w := range done {
+		for _, ack := range w.acks {
+			delete(ws.held, ack)
+		}
+	}
+	clear(done)
+}
 
 // holdAck notes that the caller may send ack only when the write of that entry is durable.
 func (ws *writes) holdAck(ack *raftpb.Message) {
-	i := slices.IndexFunc(ws.pending, func(w write) bool { return w.result.last >= ack.Index && w.result.term >= ack.Term })
-	if i >= 0 && (ws.promised.last < ack.Index || ws.promised.term < ack.Term) {
+	covers := func(d durable) bool { return d.last >= ack.Index && d.term >= ack.Term } // both grow along pending
+	i := sort.Search(len(ws.pending), func(i int) bool { return covers(ws.pending[i].result) })
+	if i < len(ws.pending) && !covers(ws.promised) {
 		ws.pending[i].acks = append(ws.pending[i].acks, headerOf(ack))
+		ws.held[headerOf(ack)] = ws.pending[i].mark
 	}
-}
-
-// markOf returns the mark of the write for which holdAck has held a message, or 0.
-func (ws *writes) markOf(ack *raftpb.Message) uint64 {
-	for _, w := range ws.pending {
-		if len(w.acks) > 0 && slices.Contains(w.acks, headerOf(ack)) {
-			return w.mark
-		}
-	}
-	return 0
 }
