@@ -178,6 +178,19 @@ func (c *rawCluster) overwrite() {
 	c.tick(3)
 }
 
+// appendTo gives a member the entries from first to last of member 1, with a commit index. It bypasses the cut, and the
+// checks of the transport.
+func (c *rawCluster) appendTo(id, first, last, commit uint64) {
+	entries, err := c.members[1].disk.Entries(first-1, last+1, raft.NoLimit)
+	require.NoError(c.t, err)
+	const unwatched = 9
+	require.NoError(c.t, c.members[id].Step(&raftpb.Message{
+		Type: raftpb.MsgApp, From: unwatched, To: id, Term: entries[0].Term + 1,
+		Index: first - 1, LogTerm: entries[0].Term, Entries: entries[1:], Commit: commit,
+	}))
+	c.settle()
+}
+
 // sendSnapshot makes member 3 need a snapshot.
 func (c *rawCluster) sendSnapshot() {
 	c.cut = 3

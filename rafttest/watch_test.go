@@ -150,11 +150,49 @@ func TestWatchRestarts(t *testing.T) {
 			c.restart(2)
 		}
 	}
+	// behindWith restarts member 3 while it lacks committed entries. It has synced entry 5, together with CatchUp 7.
+	behindWith := func(edit func(*rawCluster, *raftpb.HardState)) func(*rawCluster) {
+		return func(c *rawCluster) {
+			c.cut = 3
+			c.propose(1, 5)
+			c.appendTo(3, 5, 5, 7)
+			c.members[3].editHardState(func(hs *raftpb.HardState) { edit(c, hs) })
+			c.restart(3)
+		}
+	}
 	applied := func(index uint64) func(*raft.Config) { return func(cfg *raft.Config) { cfg.Applied = index } }
 	runWatchCases(t, (*rawCluster).bootstrap, []watchCase{
 		{"a lost term", "KeepAcknowledged: member 2 restarts with HardState.Term 1", restartWith(func(hs *raftpb.HardState) { hs.Term = 1 })},
 		{"a lost vote", "KeepAcknowledged: .*Vote 0", restartWith(func(hs *raftpb.HardState) { hs.Vote = 0 })},
 		{"a lost incarnation", "KeepAcknowledged: .*Incarnation 0", restartWith(func(hs *raftpb.HardState) { hs.Incarnation = 0 })},
+		{"a lost CatchUp", "KeepAcknowledged: member 3 restarts with HardState.CatchUp 0, but had acknowledged HardState.CatchUp 7",
+			behindWith(func(_ *rawCluster, hs *raftpb.HardState) { hs.CatchUp = 0 })},
+		{"a CatchUp that is lost at the second start", "KeepAcknowledged: .*CatchUp 0", behindWith(func(c *rawCluster, hs *raftpb.HardState) {
+			c.restart(3)
+			hs.CatchUp = 0
+		})},
+		{"a kept CatchUp", correct, behindWith(func(*rawCluster, *raftpb.HardState) {})},
+		{"a CatchUp that is dropped when the log reaches it", correct, behindWith(func(c *rawCluster, hs *raftpb.HardState) {
+			c.members[3].handle = func(m *rawMember, rd raft.Ready) { m.save(rd) }
+			c.appendTo(3, 6, 7, 5)
+			hs.CatchUp = 0
+		})},
+		{"a crash after the term and vote of the Ready that clears CatchUp", correct, behindWith(func(c *rawCluster, hs *raftpb.HardState) {
+			c.members[3].handle = func(*rawMember, raft.Ready) {}
+			c.appendTo(3, 6, 7, 7)
+			hs.CatchUp = 0
+		})},
+		{"a lost CatchUp that needed no sync", correct, func(c *rawCluster) {
+			c.cut = 3
+			c.propose(1, 5)
+			c.appendTo(3, 5, 4, 4) // the new term needs a sync
+			c.appendTo(3, 5, 4, 7)
+			c.restart(3).editHardState(func(hs *raftpb.HardState) {
+				require.EqualValues(c.t, 7, hs.CatchUp)
+				hs.CatchUp = 0
+			})
+			c.restart(3)
+		}},
 		{"a lost commit of a change", "KeepAcknowledged: .*Commit 2", restartWith(func(hs *raftpb.HardState) { hs.Commit = 2 })},
 		{"a lost commit of commands", correct, restartWith(func(hs *raftpb.HardState) { hs.Commit = 3 })},
 		{"a commit beyond the log", "WriteOrder: .*commit index 9", restartWith(func(hs *raftpb.HardState) { hs.Commit = 9 })},

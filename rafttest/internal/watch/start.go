@@ -62,6 +62,7 @@ func (c *Cluster) start(s corehooks.Start, server Server) *member {
 		m.reached = max(before.reached, got.first-1)
 		m.start.watchedFrom = before.start.watchedFrom
 		m.signs.proposedBefore = before.signs.proposed
+		m.writes.promised.catchUp = min(hs.GetCatchUp(), before.writes.promised.catchUp) // a later value need not be synced
 		m.checkPromises(&before.writes, hs, got)
 	}
 	switch {
@@ -124,6 +125,8 @@ func (m *member) loss(want durable, hs *raftpb.HardState, got stored) (has, had 
 		return describe("HardState.Vote %d", hs.GetVote(), want.vote)
 	case hs.GetIncarnation() < want.incarnation:
 		return describe("HardState.Incarnation %d", hs.GetIncarnation(), want.incarnation)
+	case max(hs.GetCatchUp(), got.last) < want.catchUp: // it means nothing once the log has reached it
+		return describe("HardState.CatchUp %d", hs.GetCatchUp(), want.catchUp)
 	case m.start.commit < want.commit:
 		return fmt.Sprintf("HardState.Commit %d", hs.GetCommit()), fmt.Sprintf("the commit of the configuration change at %d", want.commit)
 	}

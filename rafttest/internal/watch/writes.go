@@ -12,6 +12,8 @@ type durable struct {
 	term, vote, incarnation uint64
 	// commit is the index of the last committed configuration change. Other commit indexes may be lost.
 	commit uint64
+	// catchUp is HardState.CatchUp, or 0 once the caller may have cleared it.
+	catchUp uint64
 	// snapshot is the index of the last received snapshot.
 	snapshot uint64
 	last     uint64
@@ -62,6 +64,7 @@ func (ws *writes) offer(o *offer, diskClock uint64) {
 	w.kind = min(w.kind, kindOf(rd, w.result))
 	if hs := rd.HardState; hs != nil {
 		w.result.term, w.result.vote, w.result.incarnation = hs.Term, hs.Vote, hs.Incarnation
+		w.result.catchUp = hs.CatchUp
 	}
 	if rd.Snapshot != nil {
 		w.result.snapshot = rd.Snapshot.GetMetadata().GetIndex()
@@ -102,6 +105,17 @@ func (ws *writes) release(index uint64) {
 	ws.promised.last = min(ws.promised.last, index)
 	for i := len(ws.pending) - 1; i >= 0 && ws.pending[i].result.last > index; i-- {
 		ws.pending[i].result.last = index
+	}
+}
+
+// releaseCatchUp cancels all promises for CatchUp, because the caller may now store a HardState without it.
+func (ws *writes) releaseCatchUp() {
+	if ws.latest().catchUp == 0 {
+		return
+	}
+	ws.promised.catchUp = 0
+	for i := range ws.pending {
+		ws.pending[i].result.catchUp = 0
 	}
 }
 
