@@ -23,8 +23,8 @@ import (
 // goroutine, and needs a bounded amount of memory.
 //
 // The function wraps Config.Logger, so do not set that field afterwards. A watched member also reads its Storage when it
-// prepares a Ready and when you acknowledge one. So stop a Node before you close its Storage. With
-// Config.BackgroundFetch, Watch calls Storage.Entries only while the member starts, and never calls Storage.Snapshot.
+// prepares a Ready and when you acknowledge one. So stop a Node before you close its Storage. Watch never calls Snapshot
+// on a Storage that you wrote. With Config.BackgroundFetch, it calls Entries only while the member starts.
 //
 // Watch remembers what each id has acknowledged. Call Watch again after you restore a backup or force a new cluster.
 // If your test simulates a power failure, stop the member before you drop its unsynced data.

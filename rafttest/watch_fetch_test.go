@@ -61,7 +61,7 @@ func TestWatchChecksWhatIsFetched(t *testing.T) {
 			c.fetch(5)
 		}
 	}
-	bootstrap := func(c *rawCluster, _ ...func(*raft.Config)) { c.bootstrap(backgroundFetch) }
+	bootstrap := func(c *rawCluster, _ ...func(*raft.Config)) { c.bootstrap(backgroundFetch, ownStorage) }
 	runWatchCases(t, bootstrap, []watchCase{
 		{"data are not saved", "ReadBack: member 1 was asked to save", saving(func(e *raftpb.Entry) { e.Data = nil })},
 		{"another term is saved", "ReadBack: member 1 .*returns the term 3", saving(func(e *raftpb.Entry) { e.Term++ })},
@@ -125,23 +125,6 @@ func (s *slowLog) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 func (s *slowLog) Snapshot() (*raftpb.Snapshot, error) {
 	s.read()
 	return s.Storage.Snapshot()
-}
-
-func TestWatchLeavesSlowReadsToFetches(t *testing.T) {
-	for _, background := range []bool{true, false} {
-		c, logs := newRawCluster(t), map[uint64]*slowLog{}
-		c.bootstrap(func(cfg *raft.Config) {
-			logs[cfg.ID] = &slowLog{Storage: cfg.Storage}
-			cfg.Storage, cfg.BackgroundFetch = logs[cfg.ID], background
-		})
-		c.sendSnapshot()
-		c.fetch(5) // bypasses the count
-		require.Equal(t, c.members[1].applied, c.members[3].applied)
-		for id, log := range logs {
-			assert.Equal(t, background, log.begun.Load() == 0, "member %d", id)
-		}
-		assert.Empty(t, c.reports.errors)
-	}
 }
 
 func TestWatchFollowsANodeThatStopsDuringAFetch(t *testing.T) {

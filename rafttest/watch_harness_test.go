@@ -74,6 +74,9 @@ type rawMember struct {
 
 var threePeers = []raft.Peer{{ID: 1}, {ID: 2}, {ID: 3}}
 
+// ownStorage hides from Watch that the storage is a MemoryStorage.
+func ownStorage(cfg *raft.Config) { cfg.Storage = struct{ raft.Storage }{cfg.Storage} }
+
 func only(m *raftpb.Message) []*raftpb.Message { return []*raftpb.Message{m} }
 
 func newRawCluster(t *testing.T) *rawCluster {

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"runtime"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -106,6 +107,16 @@ func TestWatchStarts(t *testing.T) {
 		{"a replaced suffix stays", "ReadBack: member 1 acknowledged a log that ends at 5, but its Storage has entries up to 9", func(c *rawCluster) {
 			c.bootstrap(func(cfg *raft.Config) { cfg.Storage = &growingLog{Storage: cfg.Storage} })
 			c.overwrite()
+		}},
+		{"a snapshot with an old ConfState is sent from an own storage", "SnapshotMatchesIndex: member 1 has a snapshot at index 5", func(c *rawCluster) {
+			c.bootstrap(ownStorage)
+			c.cut = 3
+			old := c.members[1].conf
+			c.change(raftpb.ConfChangeAddLearnerNode, 4)
+			c.members[1].snapshot(5, old, 5)
+			c.tick(1)
+			require.Empty(c.t, c.reports.errors)
+			c.cut = 0
 		}},
 		{"all members of an AppliedStorage leave a change out", correct, func(c *rawCluster) {
 			c.bootstrap(func(cfg *raft.Config) { cfg.Storage = reportingLog{cfg.Storage} })
@@ -470,18 +481,26 @@ func TestWatchNeedsBoundedMemory(t *testing.T) {
 }
 
 func TestWatchExplainsOnlyFailedTests(t *testing.T) {
-	for _, failed := range []bool{false, true} {
+	noApplied := func(cfg *raft.Config) { cfg.Applied = 0 }
+	for _, tt := range []struct {
+		failed bool
+		adjust []func(*raft.Config)
+		want   string
+	}{
+		{false, []func(*raft.Config){noApplied}, "^$"},
+		{true, []func(*raft.Config){noApplied}, "ResumeAtApplied: member 2 restarted with a snapshot at index 4, but got the entries from 4 on again"},
+		{true, []func(*raft.Config){noApplied, ownStorage}, "ResumeAtApplied: member 2 restarted without Config.Applied, and got the entries from 4 on"},
+		{true, []func(*raft.Config){ownStorage}, "^$"},
+	} {
 		c := newRawCluster(t)
 		c.bootstrap()
 		c.members[2].snapshot(4, c.members[2].conf, 3)
-		c.restart(2, func(cfg *raft.Config) { cfg.Applied = 0 })
+		c.restart(2, tt.adjust...)
 		c.settle()
-		c.reports.failed = failed
+		c.reports.failed = tt.failed
 		c.reports.end()
 		assert.Empty(t, c.reports.errors)
-		if require.Equal(t, failed, len(c.reports.logs) > 0); failed {
-			assert.Contains(t, c.reports.logs[0], "ResumeAtApplied: member 2 restarted with a snapshot at index 4, but got the entries from 4 on again")
-		}
+		assert.Regexp(t, tt.want, strings.Join(c.reports.logs, "\n"))
 	}
 }
 

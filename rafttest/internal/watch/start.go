@@ -181,3 +181,11 @@ func (m *member) suspectStart(snapshot uint64) {
 	}
 	m.cluster.oddStart = &f
 }
+
+// suspectReplay takes the place of suspectStart if the index of the stored snapshot is unknown.
+func (m *member) suspectReplay() {
+	if !m.start.appliedGiven {
+		m.cluster.oddStart = new(m.finding(rule.ResumeAtApplied,
+			"restarted without Config.Applied, and got the entries from %d on: did its state machine have exactly those before?", m.start.first))
+	}
+}

@@ -41,7 +41,7 @@ type Cluster struct {
 	confs       confHistory
 	buffers     buffers
 	links       map[route]*link
-	// oddStart describes the last start whose applied index was not that of the snapshot.
+	// oddStart describes the last start whose applied index may not have been that of the snapshot.
 	oddStart *rule.Finding
 }
 
