@@ -35,7 +35,7 @@ func (c *rawCluster) lag() {
 	c.tick(2)
 }
 
-func TestWatchChecksWhatIsFetched(t *testing.T) {
+func fetchCases() []watchCase {
 	// saving lets member 1 save other entries than its Readys have.
 	saving := func(edit func(*raftpb.Entry)) func(*rawCluster) {
 		return func(c *rawCluster) {
@@ -61,12 +61,11 @@ func TestWatchChecksWhatIsFetched(t *testing.T) {
 			c.fetch(5)
 		}
 	}
-	bootstrap := func(c *rawCluster, _ ...func(*raft.Config)) { c.bootstrap(backgroundFetch, ownStorage) }
-	runWatchCases(t, bootstrap, []watchCase{
+	return bootstrapped([]watchCase{
 		{"data are not saved", "ReadBack: member 1 was asked to save", saving(func(e *raftpb.Entry) { e.Data = nil })},
 		{"another term is saved", "ReadBack: member 1 .*returns the term 3", saving(func(e *raftpb.Entry) { e.Term++ })},
 		{"copies are saved", correct, saving(func(*raftpb.Entry) {})},
-		{"a snapshot with an old ConfState", "SnapshotMatchesIndex: member 1 has a snapshot at index 8", snapshotting(8)},
+		{"a fetched snapshot with an old ConfState", "SnapshotMatchesIndex: member 1 has a snapshot at index 8", snapshotting(8)},
 		{"a snapshot from before a change", correct, snapshotting(7)},
 		{"a restart during a fetch", correct, func(c *rawCluster) {
 			c.lag()
@@ -74,7 +73,7 @@ func TestWatchChecksWhatIsFetched(t *testing.T) {
 			c.restart(1, backgroundFetch)
 			c.fetch(60)
 		}},
-	})
+	}, backgroundFetch, ownStorage)
 }
 
 func TestWatchSuspectsOnlyNeededFetches(t *testing.T) {

@@ -17,6 +17,8 @@ import (
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest"
+	"github.com/raft/raft/rafttest/internal/rule"
+	"github.com/raft/raft/rafttest/internal/simtest"
 	"github.com/raft/raft/rafttest/record"
 )
 
@@ -30,21 +32,55 @@ type watchCase struct {
 
 const correct = ""
 
-func runWatchCases(t *testing.T, prepare func(*rawCluster, ...func(*raft.Config)), cases []watchCase) {
-	for _, tt := range cases {
-		t.Run(tt.name, func(t *testing.T) {
-			c := newRawCluster(t)
-			prepare(c)
+func watchCases() []watchCase {
+	return slices.Concat(startCases(), restartCases(), loopCases(), transportCases(), fetchCases())
+}
+
+// bootstrapped lets each case begin with a cluster that member 1 leads.
+func bootstrapped(cases []watchCase, adjust ...func(*raft.Config)) []watchCase {
+	for i, tt := range cases {
+		cases[i].run = func(c *rawCluster) {
+			c.bootstrap(adjust...)
 			tt.run(c)
-			c.tick(3)
-			c.reports.end()
-			if tt.want == correct {
-				assert.Empty(t, c.reports.errors)
-				assert.NotContains(t, c.logged.String(), "ApplyConfChange", "the core's own diagnostics")
-				assert.Greater(t, c.members[1].Status().Commit, uint64(0))
-			} else {
-				assert.Regexp(t, "^rafttest: rule "+tt.want+".*\n  Fix: ", c.reports.firstError())
-			}
+		}
+	}
+	return cases
+}
+
+func (tt watchCase) outcome(t *testing.T) *rawCluster {
+	c := newRawCluster(t)
+	tt.run(c)
+	c.tick(3)
+	c.reports.end()
+	return c
+}
+
+func TestContractClaims(t *testing.T) {
+	var bugs []simtest.PlantedBug
+	for _, tt := range watchCases() {
+		if tt.want == correct {
+			continue
+		}
+		broken, _, _ := strings.Cut(tt.want, ":")
+		bugs = append(bugs, simtest.PlantedBug{Rule: rule.Rule(broken), Name: tt.name, Find: func(t *testing.T, _ rule.Rule) string {
+			report := tt.outcome(t).reports.firstError()
+			assert.Regexp(t, "^rafttest: rule "+tt.want+".*\n  Fix: ", report)
+			return report
+		}})
+	}
+	simtest.CheckClaims(t, simtest.Watch, bugs)
+}
+
+func TestWatchPassesCorrectCallers(t *testing.T) {
+	for _, tt := range watchCases() {
+		if tt.want != correct {
+			continue
+		}
+		t.Run(tt.name, func(t *testing.T) {
+			c := tt.outcome(t)
+			assert.Empty(t, c.reports.errors)
+			assert.NotContains(t, c.logged.String(), "ApplyConfChange", "the core's own diagnostics")
+			assert.Greater(t, c.members[1].Status().Commit, uint64(0))
 		})
 	}
 }
@@ -71,7 +107,7 @@ func withoutApplying(m *rawMember, rd raft.Ready) {
 	m.Advance()
 }
 
-func TestWatchStarts(t *testing.T) {
+func startCases() []watchCase {
 	bootstrapWith := func(second ...raft.Peer) func(*rawCluster) {
 		return func(c *rawCluster) {
 			require.NoError(c.t, c.start(1, raft.NewMemoryStorage()).Bootstrap(threePeers))
@@ -88,7 +124,7 @@ func TestWatchStarts(t *testing.T) {
 			}
 		}
 	}
-	runWatchCases(t, func(*rawCluster, ...func(*raft.Config)) {}, []watchCase{
+	return []watchCase{
 		{"other peers", `SamePeers: member 2 .*\[1, 2\], but member 1 with \[1, 2, 3\]`, bootstrapWith(threePeers[:2]...)},
 		{"another context", `SamePeers: .*2="here"`, bootstrapWith(raft.Peer{ID: 1}, raft.Peer{ID: 2, Context: []byte("here")}, raft.Peer{ID: 3})},
 		{"peers in another order", correct, bootstrapWith(raft.Peer{ID: 3}, raft.Peer{ID: 2}, raft.Peer{ID: 1})},
@@ -148,10 +184,10 @@ func TestWatchStarts(t *testing.T) {
 			}
 			c.send(only(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 1, To: 2, Term: 2}))
 		}},
-	})
+	}
 }
 
-func TestWatchRestarts(t *testing.T) {
+func restartCases() []watchCase {
 	restartWith := func(edit func(*raftpb.HardState)) func(*rawCluster) {
 		return func(c *rawCluster) {
 			_, err := c.members[2].ReadIndex() // it needs an incarnation
@@ -172,7 +208,7 @@ func TestWatchRestarts(t *testing.T) {
 		}
 	}
 	applied := func(index uint64) func(*raft.Config) { return func(cfg *raft.Config) { cfg.Applied = index } }
-	runWatchCases(t, (*rawCluster).bootstrap, []watchCase{
+	return bootstrapped([]watchCase{
 		{"a lost term", "KeepAcknowledged: member 2 restarts with HardState.Term 1", restartWith(func(hs *raftpb.HardState) { hs.Term = 1 })},
 		{"a lost vote", "KeepAcknowledged: .*Vote 0", restartWith(func(hs *raftpb.HardState) { hs.Vote = 0 })},
 		{"a lost incarnation", "KeepAcknowledged: .*Incarnation 0", restartWith(func(hs *raftpb.HardState) { hs.Incarnation = 0 })},
@@ -207,6 +243,11 @@ func TestWatchRestarts(t *testing.T) {
 		{"a lost commit of a change", "KeepAcknowledged: .*Commit 2", restartWith(func(hs *raftpb.HardState) { hs.Commit = 2 })},
 		{"a lost commit of commands", correct, restartWith(func(hs *raftpb.HardState) { hs.Commit = 3 })},
 		{"a commit beyond the log", "WriteOrder: .*commit index 9", restartWith(func(hs *raftpb.HardState) { hs.Commit = 9 })},
+		{"a state machine beyond the commit", "WriteOrder: member 2 starts with Applied 6", func(c *rawCluster) {
+			c.propose(1, 2)
+			c.members[2].editHardState(func(hs *raftpb.HardState) { hs.Commit = 4 })
+			c.restart(2, applied(6))
+		}},
 		{"lost entries", "KeepAcknowledged: member 2 restarts with entries up to 4, but had acknowledged entries up to 6", func(c *rawCluster) {
 			old := c.members[2].disk.Clone()
 			c.propose(1, 2)
@@ -258,7 +299,7 @@ func TestWatchRestarts(t *testing.T) {
 	})
 }
 
-func TestWatchLoops(t *testing.T) {
+func loopCases() []watchCase {
 	// inBatches keeps all Readys of member 1 until it has n. Then it calls finish.
 	inBatches := func(n int, finish func(*rawMember, []raft.Ready)) func(*rawCluster) {
 		return func(c *rawCluster) {
@@ -280,7 +321,7 @@ func TestWatchLoops(t *testing.T) {
 		c.propose(1, 2)
 		return c.members[1]
 	}
-	runWatchCases(t, (*rawCluster).bootstrap, []watchCase{
+	return bootstrapped([]watchCase{
 		{"Advance covers a Ready that waits", "WriteBeforeAck: member 1 acknowledged the entries up to 9, but its Storage ends at 4",
 			inBatches(2, func(m *rawMember, batch []raft.Ready) { m.handleSerially(batch[0]) })},
 		{"AckAppend covers only its own, while later ones are saved", correct, inBatches(2, func(m *rawMember, batch []raft.Ready) {
@@ -385,7 +426,7 @@ func TestWatchLoops(t *testing.T) {
 	})
 }
 
-func TestWatchTransports(t *testing.T) {
+func transportCases() []watchCase {
 	carrying := func(carry func(*raftpb.Message) []*raftpb.Message) func(*rawCluster) {
 		return func(c *rawCluster) {
 			c.carry = carry
@@ -404,7 +445,7 @@ func TestWatchTransports(t *testing.T) {
 	}
 	var old []*raftpb.Message
 	buffer := make([]byte, 100)
-	runWatchCases(t, (*rawCluster).bootstrap, []watchCase{
+	return bootstrapped([]watchCase{
 		{"Context is lost", "DeliverUnchanged: .*differs in Context", editing(func(m *raftpb.Message) { m.Context = nil })},
 		{"Commit is lost", "DeliverUnchanged: .*Commit", editing(func(m *raftpb.Message) { m.Commit = 0 })},
 		{"LogTerm is lost", "DeliverUnchanged: .*LogTerm", editing(func(m *raftpb.Message) { m.LogTerm = 0 })},
@@ -422,6 +463,11 @@ func TestWatchTransports(t *testing.T) {
 		{"a snapshot loses its members", "SnapshotMatchesIndex: member 3 received", editing(func(m *raftpb.Message) {
 			if m.Snapshot != nil {
 				m.Snapshot.Metadata.ConfState.Voters = []uint64{3}
+			}
+		})},
+		{"a snapshot loses its term", "SnapshotMatchesIndex: member 3 received .* with term 1", editing(func(m *raftpb.Message) {
+			if m.Snapshot != nil {
+				m.Snapshot.Metadata.Term = 1
 			}
 		})},
 		{"a snapshot gets its data on the way", correct, editing(func(m *raftpb.Message) {
