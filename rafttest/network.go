@@ -105,6 +105,7 @@ func (n *Network) server(id uint64) *server {
 
 func (n *Network) newDisk(id uint64) *memfs.FS {
 	files := memfs.New()
+	_ = files.MkdirAll(n.Dir(id)) // cannot fail on an empty disk, and is durable without SeparateDirs
 	files.SeparateDirs = true
 	disk.Mount(n.Dir(id), files)
 	return files

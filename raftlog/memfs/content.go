@@ -14,23 +14,31 @@ var zeros [blockSize]byte
 func isZeros(b []byte) bool { return len(b) <= blockSize && bytes.Equal(b, zeros[:len(b)]) }
 
 // content holds the bytes of a file. A log fills its new files with megabytes of zeros, so zeros
-// take no memory: a block may be short or nil, and its missing bytes are zeros.
+// take no memory: a block may be short or absent, and its missing bytes are zeros.
 type content struct {
 	size   int64
 	blocks [][]byte
 }
 
+// block returns the block that holds an offset.
+func (c *content) block(offset int64) []byte {
+	if offset/blockSize >= int64(len(c.blocks)) {
+		return nil
+	}
+	return c.blocks[offset/blockSize]
+}
+
 // put writes data at an offset. The content grows if necessary.
 func (c *content) put(offset int64, data []byte) {
 	c.size = max(c.size, offset+int64(len(data)))
-	for int64(len(c.blocks))*blockSize < c.size {
-		c.blocks = append(c.blocks, nil)
-	}
 	for len(data) > 0 {
-		block := &c.blocks[offset/blockSize]
 		at := int(offset % blockSize)
 		piece := data[:min(len(data), blockSize-at)]
-		if at < len(*block) || !isZeros(piece) {
+		if at < len(c.block(offset)) || !isZeros(piece) {
+			for int64(len(c.blocks)) <= offset/blockSize {
+				c.blocks = append(c.blocks, nil)
+			}
+			block := &c.blocks[offset/blockSize]
 			*block = append(*block, zeros[:max(0, at+len(piece)-len(*block))]...)
 			copy((*block)[at:], piece)
 		}
@@ -43,7 +51,7 @@ func (c *content) put(offset int64, data []byte) {
 func (c *content) get(offset int64, b []byte) (n int) {
 	b = b[:max(0, min(int64(len(b)), c.size-offset))]
 	for n < len(b) {
-		block := c.blocks[offset/blockSize]
+		block := c.block(offset)
 		at := int(offset % blockSize)
 		piece := b[n:min(len(b), n+blockSize-at)]
 		clear(piece[copy(piece, block[min(at, len(block)):]):])
@@ -61,8 +69,11 @@ func (c *content) flip(offset int64, bits byte) {
 }
 
 // cut shortens the content to at most size bytes.
-func (c *content) cut(size int64) {
-	c.size = max(0, min(c.size, size))
+func (c *content) cut(size int64) { c.resize(min(c.size, size)) }
+
+// resize shortens the content, or extends it with zeros.
+func (c *content) resize(size int64) {
+	c.size = size
 	for i, block := range c.blocks {
 		c.blocks[i] = block[:max(0, min(int64(len(block)), c.size-int64(i)*blockSize))]
 	}

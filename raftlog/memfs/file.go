@@ -1,10 +1,13 @@
 package memfs
 
 import (
+	"errors"
 	"io"
 	"io/fs"
 	"syscall"
 )
+
+var errNegativeOffset = errors.New("negative offset")
 
 type file struct {
 	fs         *FS
@@ -23,8 +26,14 @@ func (f *file) use(op string) (unlock func(), err error) {
 	return f.fs.mu.Unlock, err
 }
 
-func (f *file) error(op string, err error) error {
-	return &fs.PathError{Op: op, Path: f.name, Err: err}
+func (f *file) error(op string, err error) error { return pathError(op, f.name, err) }
+
+// refuse returns the error of a read or write on a closed file. As in package os, an empty one succeeds.
+func refuse(b []byte, err error) error {
+	if len(b) == 0 {
+		return nil
+	}
+	return err
 }
 
 // readFault returns the error of FS.ReadFault. As package os does, it leaves io.EOF unwrapped.
@@ -41,10 +50,13 @@ func (f *file) readFault(op string) error {
 
 // ReadAt implements io.ReaderAt.
 func (f *file) ReadAt(b []byte, offset int64) (int, error) {
+	if offset < 0 {
+		return 0, f.error("read", errNegativeOffset)
+	}
 	unlock, err := f.use("read")
 	defer unlock()
 	if err != nil {
-		return 0, err
+		return 0, refuse(b, err)
 	}
 	n := f.node.content.get(offset, b)
 	if err := f.readFault("read"); err != nil {
@@ -59,20 +71,17 @@ func (f *file) ReadAt(b []byte, offset int64) (int, error) {
 
 // WriteAt implements io.WriterAt.
 func (f *file) WriteAt(b []byte, offset int64) (int, error) {
+	if offset < 0 {
+		return 0, f.error("write", errNegativeOffset)
+	}
 	unlock, err := f.use("write")
 	defer unlock()
 	if err != nil {
-		return 0, err
+		return 0, refuse(b, err)
 	}
 	done, fault := f.fs.begin(Write, f.name)
-	if grown := offset + int64(len(b)) - f.node.content.size; f.fs.Capacity > 0 && grown > 0 {
-		used := grown
-		for _, n := range f.fs.names {
-			used += n.content.size
-		}
-		if used > f.fs.Capacity {
-			done, fault = false, syscall.ENOSPC
-		}
+	if len(b) > 0 && !f.fs.hasSpace(f.node, offset+int64(len(b))) {
+		done, fault = false, syscall.ENOSPC
 	}
 	if f.fs.off && !done {
 		return 0, f.error("write", fault)
@@ -80,8 +89,9 @@ func (f *file) WriteAt(b []byte, offset int64) (int, error) {
 	if !done {
 		b = b[:len(b)/2]
 	}
-	f.node.content.put(offset, b)
-	f.node.writes = append(f.node.writes, write{offset: offset, data: keep(b)})
+	if len(b) > 0 {
+		f.node.add(write{time: f.fs.tick(), offset: offset, data: keep(b)})
+	}
 	if fault != nil {
 		return len(b), f.error("write", fault)
 	}
@@ -90,36 +100,51 @@ func (f *file) WriteAt(b []byte, offset int64) (int, error) {
 
 // Sync implements raftlog.File. After an error, ReadAt still returns the written data, but a power
 // failure removes them.
-func (f *file) Sync() error {
+func (f *file) Sync() error { return f.BeginSync()() }
+
+// BeginSync is like FS.BeginSyncDir. Closing the file does not stop a sync that has begun.
+func (f *file) BeginSync() (finish func() error) {
 	unlock, err := f.use("sync")
 	defer unlock()
 	if err != nil {
-		return err
+		return func() error { return err }
+	}
+	began := f.fs.clock
+	return func() error { return f.finishSync(began) }
+}
+
+func (f *file) finishSync(began uint64) error {
+	f.fs.mu.Lock()
+	defer f.fs.mu.Unlock()
+	if f.generation != f.fs.generation {
+		return f.error("sync", fs.ErrClosed)
 	}
 	if _, err := f.fs.begin(Sync, f.name); err != nil {
 		if !f.fs.off {
-			f.node.writes = nil
+			f.node.dropWrites(began)
 		}
 		return f.error("sync", err)
 	}
-	for _, w := range f.node.writes {
-		f.node.durable.put(w.offset, w.data)
-	}
-	f.node.writes = nil
+	f.node.syncWrites(began)
 	return nil
 }
 
-// Truncate cuts the file to at most size bytes. That is durable at once, and Fault is not called.
+// Truncate shortens the file, or extends it with zeros. The change needs a sync. Fault is not called.
 func (f *file) Truncate(size int64) error {
 	unlock, err := f.use("truncate")
 	defer unlock()
-	if err == nil && f.fs.off {
-		err = f.error("truncate", ErrPower)
+	switch {
+	case err != nil:
+		return err
+	case size < 0:
+		return f.error("truncate", syscall.EINVAL)
+	case f.fs.off:
+		return f.error("truncate", ErrPower)
+	case !f.fs.hasSpace(f.node, size):
+		return f.error("truncate", syscall.ENOSPC)
 	}
-	if err == nil {
-		f.node.cut(size)
-	}
-	return err
+	f.node.add(write{time: f.fs.tick(), offset: size, truncates: true})
+	return nil
 }
 
 // Size implements raftlog.File.

@@ -1,21 +1,30 @@
 // Package memfs is a file system in memory, for logs in tests and simulators. It knows which data is
 // durable. At a power failure, data that was not synced may be lost, in part and in any order. Operations
 // can be made to fail, and the disk can be full.
+//
+// # After a power failure
+//
+// A sync covers the changes that were made before it began. Each of the others may survive or not:
+//
+//   - Each sector of a write, and each truncation.
+//   - The size that a write gave to a file, even without the data. The file then has zeros there.
+//   - Each creation, rename or removal, as a whole. Changes of the same name keep their order. A file
+//     never gets two names, and a rename never loses a file that had a durable name.
+//
+// # Directories
+//
+// A new FS cannot know which directories an operator would have made. So it presumes that a directory
+// exists, and is durable, if a program lists it, syncs it or creates a file in it. List shows such a
+// directory only while it holds files. MkdirAll of a directory that was never used creates it, and
+// presumes its parents. Set [FS.DirExists] to replace these guesses.
 package memfs
 
 import (
 	"errors"
-	"fmt"
-	"io"
-	"io/fs"
 	"maps"
 	"math/rand/v2"
 	"path/filepath"
-	"slices"
-	"strings"
 	"sync"
-
-	"github.com/raft/raft/raftlog"
 )
 
 // sector is the unit in which a disk writes. A sector is written completely or not at all.
@@ -31,9 +40,14 @@ type FS struct {
 	Fault func(op Op) error
 	// Capacity is the number of bytes that all files together may have. 0 means no limit.
 	Capacity int64
-	// SeparateDirs makes SyncDir cover only the files directly in its directory, as on a real disk.
-	// Otherwise it makes the names in all directories durable.
+	// SeparateDirs makes SyncDir cover only the names directly in its directory, as on a real disk. So a
+	// new directory needs a sync of its parent. Otherwise SyncDir makes the names in all directories
+	// durable, and a new directory is durable at once.
 	SeparateDirs bool
+	// DirExists, if set, reports whether a directory exists that the FS has neither created nor removed.
+	// It gets a clean path, and must not call the FS. Without it, the FS guesses: see the package's
+	// documentation. Do not change DirExists while the FS is in use.
+	DirExists func(dir string) bool
 	// Windows makes the FS refuse to rename, replace or remove a file that is open, as Windows does
 	// with files that package os has opened. The error is syscall.EBUSY, and Fault is not called.
 	Windows bool
@@ -46,14 +60,17 @@ type FS struct {
 	// change ReadFault while the FS is in use.
 	ReadFault func(name string) error
 
-	mu    sync.Mutex
-	ops   int
-	names map[string]*node
-	// durable holds the files that survive a power failure, by name.
-	durable map[string]*node
-	// changes holds the unsynced changes of file names, which a power failure may undo.
+	mu  sync.Mutex
+	ops int
+	// clock counts the changes of files and directories, so that a sync knows which came before it.
+	clock uint64
+	// top holds the directories at which paths begin, such as "/" and ".".
+	top *node
+	// tracked holds the paths at which a directory was created or removed. None is presumed there.
+	tracked map[string]bool
+	// changes holds the unsynced changes of names, which a power failure may undo.
 	changes    []change
-	locks      map[string]*lock
+	locks      []*lock
 	generation int  // counts calls of PowerFailure and Kill, which close all open files
 	off        bool // Fault has returned ErrPower
 }
@@ -73,7 +90,8 @@ type Op struct {
 // OpKind is the kind of an operation.
 type OpKind string
 
-// The operations that change the disk.
+// The operations that change the disk. They do not include truncations, or the creation and removal of
+// directories.
 const (
 	Create  OpKind = "create"
 	Write   OpKind = "write"
@@ -83,31 +101,9 @@ const (
 	SyncDir OpKind = "sync directory"
 )
 
-// node holds the content of a file. The file's name is stored elsewhere, because it can change.
-type node struct {
-	content content
-	durable content
-	writes  []write // the writes since the last sync
-	open    int     // how often the file is open
-}
-
-type write struct {
-	offset int64
-	data   []byte
-}
-
-// change holds the file names that one operation has changed, each with its new file. A nil file
-// means that the name was removed.
-type change map[string]*node
-
-type lock struct {
-	fs   *FS
-	name string
-}
-
 // New returns an empty file system.
 func New() *FS {
-	return &FS{names: map[string]*node{}, durable: map[string]*node{}, locks: map[string]*lock{}}
+	return &FS{top: newDir(), tracked: map[string]bool{}}
 }
 
 // Ops returns the number of operations so far.
@@ -132,51 +128,43 @@ func (s *FS) begin(kind OpKind, name string) (done bool, err error) {
 	return err == nil || s.off, err
 }
 
+// tick returns the time of a new change.
+func (s *FS) tick() uint64 {
+	s.clock++
+	return s.clock
+}
+
+// hasSpace reports whether a file may grow to the given size.
+func (s *FS) hasSpace(n *node, size int64) bool {
+	grown := size - n.content.size
+	return s.Capacity <= 0 || grown <= 0 || s.top.totalSize()+grown <= s.Capacity
+}
+
 // PowerFailure simulates a power loss and a reboot. It closes all open files and locks. Durable data
-// survives. Each unsynced sector write and name change survives with the given probability. If rng is nil,
-// none of them survives.
+// survives. Each unsynced sector write, change of size and name change survives with the given probability.
+// So do the earlier name changes that a surviving one depends on. If rng is nil, none of them survives.
 func (s *FS) PowerFailure(rng *rand.Rand, survives float64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	left := func() bool { return rng != nil && rng.Float64() < survives }
-	s.generation = s.generation + 1
-	s.off = false
-	clear(s.locks)
-	for _, c := range s.changes {
-		if left() {
-			c.apply(s.durable)
-		}
-	}
+	s.commit(func(change) bool { return left() })
 	s.changes = nil
-	s.names = map[string]*node{}
-	for _, name := range slices.Sorted(maps.Keys(s.durable)) {
-		n := s.durable[name]
-		for _, w := range n.writes {
-			for len(w.data) > 0 {
-				size := min(int64(len(w.data)), sector-w.offset%sector)
-				if left() {
-					n.durable.put(w.offset, w.data[:size])
-				}
-				w.offset = w.offset + size
-				w.data = w.data[size:]
-			}
-		}
-		n.writes = nil
-		n.content = n.durable.clone()
-		n.open = 0
-		s.names[name] = n
-	}
+	s.top.losePower(left)
+	s.off = false
+	s.closeAll()
 }
 
 // Kill simulates a process crash: it closes all open files and locks. No data is lost.
 func (s *FS) Kill() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.closeAll()
+}
+
+func (s *FS) closeAll() {
 	s.generation++
-	clear(s.locks)
-	for _, n := range s.names {
-		n.open = 0
-	}
+	s.locks = nil
+	s.top.closeAll()
 }
 
 // Clone returns a copy of the file system, without its locks and its fault injection hooks. Synced data is
@@ -187,25 +175,14 @@ func (s *FS) Clone() *FS {
 	c := New()
 	c.Capacity = s.Capacity
 	c.SeparateDirs = s.SeparateDirs
+	c.DirExists = s.DirExists
 	c.Windows = s.Windows
-	copies := map[*node]*node{nil: nil}
-	clone := func(n *node) *node {
-		if _, ok := copies[n]; !ok {
-			copies[n] = &node{content: n.content.clone(), durable: n.durable.clone(), writes: slices.Clone(n.writes)}
-		}
-		return copies[n]
-	}
-	cloneAll := func(names map[string]*node) map[string]*node {
-		res := map[string]*node{}
-		for name, n := range names {
-			res[name] = clone(n)
-		}
-		return res
-	}
-	c.names = cloneAll(s.names)
-	c.durable = cloneAll(s.durable)
+	c.clock = s.clock
+	c.tracked = maps.Clone(s.tracked)
+	copies := copies{}
+	c.top = copies.node(s.top)
 	for _, old := range s.changes {
-		c.changes = append(c.changes, cloneAll(old))
+		c.changes = append(c.changes, copies.change(old))
 	}
 	return c
 }
@@ -214,7 +191,7 @@ func (s *FS) Clone() *FS {
 func (s *FS) Flip(name string, offset int64, bits byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	n := s.names[filepath.Clean(name)]
+	n := s.mustFind(name)
 	n.content.flip(offset, bits)
 	if offset < n.durable.size {
 		n.durable.flip(offset, bits)
@@ -226,166 +203,13 @@ func (s *FS) Flip(name string, offset int64, bits byte) {
 func (s *FS) Truncate(name string, size int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.names[filepath.Clean(name)].cut(size)
+	s.mustFind(name).cut(max(0, size))
 }
 
-func (n *node) cut(size int64) {
-	n.content.cut(size)
-	n.durable.cut(size)
-	// No unsynced write may bring the lost part back.
-	for i, w := range n.writes {
-		n.writes[i].data = w.data[:min(int64(len(w.data)), max(0, size-w.offset))]
-	}
-	n.writes = slices.DeleteFunc(n.writes, func(w write) bool { return len(w.data) == 0 })
-}
-
-func (c change) apply(names map[string]*node) {
-	for name, n := range c {
-		if n == nil {
-			delete(names, name)
-		} else {
-			names[name] = n
-		}
-	}
-}
-
-// isIn reports whether the change concerns a file directly in dir.
-func (c change) isIn(dir string) bool {
-	for name := range c {
-		if filepath.Dir(name) == filepath.Clean(dir) {
-			return true
-		}
-	}
-	return false
-}
-
-// change performs an operation that changes the names of files.
-func (s *FS) change(kind OpKind, name string, c change) error {
-	done, err := s.begin(kind, name)
-	if done {
-		c.apply(s.names)
-		s.changes = append(s.changes, c)
-	}
+func (s *FS) mustFind(name string) *node {
+	n, err := s.find(filepath.Clean(name), false)
 	if err != nil {
-		return &fs.PathError{Op: string(kind), Path: name, Err: err}
+		panic(pathError("memfs: find", name, err))
 	}
-	return nil
-}
-
-// MkdirAll implements raftlog.FS. It does nothing, because every directory exists.
-func (s *FS) MkdirAll(string) error { return nil }
-
-// List implements raftlog.FS. The names include those of directories that hold files.
-func (s *FS) List(dir string) ([]string, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := s.checkOpening(dir); err != nil {
-		return nil, err
-	}
-	var names []string
-	for name := range s.names {
-		if rest, err := filepath.Rel(dir, name); err == nil && filepath.IsLocal(rest) {
-			first, _, _ := strings.Cut(filepath.ToSlash(rest), "/")
-			names = append(names, first)
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names), nil
-}
-
-// Open implements raftlog.FS.
-func (s *FS) Open(name string, create bool) (raftlog.File, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	name = filepath.Clean(name)
-	if err := s.checkOpening(name); err != nil {
-		return nil, err
-	}
-	n := s.names[name]
-	if n == nil {
-		if !create {
-			return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
-		}
-		n = &node{}
-		if err := s.change(Create, name, change{name: n}); err != nil {
-			return nil, err
-		}
-	}
-	n.open++
-	return &file{fs: s, node: n, name: name, generation: s.generation}, nil
-}
-
-// Rename implements raftlog.FS.
-func (s *FS) Rename(from, to string) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	from, to = filepath.Clean(from), filepath.Clean(to)
-	n := s.names[from]
-	if n == nil {
-		return &fs.PathError{Op: "rename", Path: from, Err: fs.ErrNotExist}
-	}
-	if err := s.checkClosed(Rename, from, to); err != nil {
-		return err
-	}
-	return s.change(Rename, from, change{from: nil, to: n})
-}
-
-// Remove implements raftlog.FS.
-func (s *FS) Remove(name string) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	name = filepath.Clean(name)
-	if s.names[name] == nil {
-		return &fs.PathError{Op: "remove", Path: name, Err: fs.ErrNotExist}
-	}
-	if err := s.checkClosed(Remove, name); err != nil {
-		return err
-	}
-	return s.change(Remove, name, change{name: nil})
-}
-
-// SyncDir implements raftlog.FS.
-func (s *FS) SyncDir(dir string) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := s.checkOpening(dir); err != nil {
-		return err
-	}
-	if _, err := s.begin(SyncDir, dir); err != nil {
-		return &fs.PathError{Op: "sync", Path: dir, Err: err}
-	}
-	var left []change
-	for _, c := range s.changes {
-		if s.SeparateDirs && !c.isIn(dir) {
-			left = append(left, c)
-		} else {
-			c.apply(s.durable)
-		}
-	}
-	s.changes = left
-	return nil
-}
-
-// Lock implements raftlog.FS. It creates no file.
-func (s *FS) Lock(name string) (io.Closer, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := s.checkOpening(name); err != nil {
-		return nil, err
-	}
-	if s.locks[name] != nil {
-		return nil, fmt.Errorf("%w (%s)", raftlog.ErrLocked, name)
-	}
-	s.locks[name] = &lock{fs: s, name: name}
-	return s.locks[name], nil
-}
-
-// Close releases the lock.
-func (l *lock) Close() error {
-	l.fs.mu.Lock()
-	defer l.fs.mu.Unlock()
-	if l.fs.locks[l.name] == l {
-		delete(l.fs.locks, l.name)
-	}
-	return nil
+	return n
 }

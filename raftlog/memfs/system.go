@@ -1,27 +1,12 @@
 package memfs
 
-import (
-	"io/fs"
-	"syscall"
-)
-
-// checkClosed returns an error if the rules of Windows apply, and one of the files is open.
-func (s *FS) checkClosed(kind OpKind, names ...string) error {
-	for _, name := range names {
-		if n := s.names[name]; s.Windows && n != nil && n.open > 0 {
-			return &fs.PathError{Op: string(kind), Path: name, Err: syscall.EBUSY}
-		}
-	}
-	return nil
-}
+// isBusy reports whether the rules of Windows apply, and keep a node from being renamed or removed.
+func (s *FS) isBusy(n *node) bool { return s.Windows && n != nil && n.isOpen() }
 
 // checkOpening returns the error of OpenFault.
 func (s *FS) checkOpening(name string) error {
 	if s.OpenFault == nil {
 		return nil
 	}
-	if err := s.OpenFault(name); err != nil {
-		return &fs.PathError{Op: "open", Path: name, Err: err}
-	}
-	return nil
+	return pathError("open", name, s.OpenFault(name))
 }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -12,7 +13,7 @@ import (
 	"github.com/raft/raft/raftlog"
 )
 
-// pebbleFS puts Pebble on a simulated disk, such as Server.FS. It has no links, and treats directories as always present.
+// pebbleFS puts Pebble on a simulated disk, such as Server.FS. It has no links.
 type pebbleFS struct{ raftlog.FS }
 
 func (p pebbleFS) open(name string, create bool) (vfs.File, error) {
@@ -51,6 +52,9 @@ func (p pebbleFS) ReuseForWrite(from, to string, _ vfs.DiskWriteCategory) (vfs.F
 
 func (p pebbleFS) Stat(name string) (vfs.FileInfo, error) {
 	f, err := p.open(name, false)
+	if errors.Is(err, syscall.EISDIR) {
+		return fileInfo{name: filepath.Base(name), isDir: true}, nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -113,14 +117,15 @@ func (directory) Size() (int64, error) { return 0, nil }
 func (directory) Close() error         { return nil }
 
 type fileInfo struct {
-	name string
-	size int64
+	name  string
+	size  int64
+	isDir bool
 }
 
 func (i fileInfo) Name() string         { return i.name }
 func (i fileInfo) Size() int64          { return i.size }
 func (fileInfo) Mode() fs.FileMode      { return 0o600 }
 func (fileInfo) ModTime() time.Time     { return time.Time{} }
-func (fileInfo) IsDir() bool            { return false }
+func (i fileInfo) IsDir() bool          { return i.isDir }
 func (fileInfo) Sys() any               { return nil }
 func (fileInfo) DeviceID() vfs.DeviceID { return vfs.DeviceID{} }
