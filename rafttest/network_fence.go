@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/raft/raft/raftlog"
+	"github.com/raft/raft/raftlog/memfs"
 )
 
 var errKilled = errors.New("rafttest: the process was killed")
@@ -39,10 +40,14 @@ func (f *fence) do(operation func() error) error {
 	return operation()
 }
 
-// sync is like do, but first waits for a slow disk.
-func (f *fence) sync(operation func() error) error {
+// sync performs a sync on a slow disk. It does not cover the changes that are made while it waits.
+func (f *fence) sync(begin func() (finish func() error)) error {
+	finish, err := through(f, func() (func() error, error) { return begin(), nil })
+	if err != nil {
+		return err
+	}
 	f.syncs.wait(f.killed)
-	return f.do(operation)
+	return f.do(finish)
 }
 
 // through is fence.do for an operation with a result.
@@ -66,7 +71,7 @@ func (w fencedWriter) Write(b []byte) (int, error) {
 // fencedFS implements raftlog.FS.
 type fencedFS struct {
 	fence *fence
-	files raftlog.FS
+	files *memfs.FS
 }
 
 func (s fencedFS) MkdirAll(dir string) error {
@@ -94,7 +99,7 @@ func (s fencedFS) Remove(name string) error {
 }
 
 func (s fencedFS) SyncDir(dir string) error {
-	return s.fence.sync(func() error { return s.files.SyncDir(dir) })
+	return s.fence.sync(func() func() error { return s.files.BeginSyncDir(dir) })
 }
 
 func (s fencedFS) Lock(name string) (io.Closer, error) {
@@ -111,4 +116,6 @@ func (f fencedFile) WriteAt(b []byte, offset int64) (int, error) {
 	return through(f.fence, func() (int, error) { return f.File.WriteAt(b, offset) })
 }
 
-func (f fencedFile) Sync() error { return f.fence.sync(f.File.Sync) }
+func (f fencedFile) Sync() error {
+	return f.fence.sync(f.File.(interface{ BeginSync() func() error }).BeginSync)
+}

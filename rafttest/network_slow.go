@@ -7,7 +7,8 @@ import (
 
 // SlowDisk makes each sync on the disk of a member take d, including a sync that is already in
 // progress. With a long d, such as time.Hour, the disk hangs. With 0, or after Wipe, it is fast again.
-// Kill and Crash do not wait for the disk, but starting a member and Stop do.
+// Kill and Crash do not wait for the disk, but starting a member and Stop do. A sync does not cover
+// the changes that are made while it runs.
 func (n *Network) SlowDisk(id uint64, d time.Duration) {
 	n.t.Helper()
 	n.server(id).syncs.set(d)
@@ -23,7 +24,7 @@ func (n *Network) DropLarge(id uint64) {
 	n.net.DropLarge(id)
 }
 
-// latency is the time that a sync takes. A sync waits before it enters the disk, and holds none of its locks.
+// latency is the time that a sync takes. A waiting sync holds no lock of the disk.
 type latency struct {
 	mu      sync.Mutex
 	takes   time.Duration

@@ -1,13 +1,18 @@
 package rafttest_test
 
 import (
+	"io"
+	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
@@ -36,6 +41,34 @@ func TestSlowDiskHangsUntil(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSlowSyncCoversOnlyEarlierChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := rafttest.NewNetwork(t, 1)
+		n.SlowDisk(1, time.Second)
+		early := filepath.Join(n.Dir(1), "early")
+		require.NoError(t, n.Run(1, func(cfg replica.Config) (io.Closer, error) {
+			files := disk.Of(cfg.Dir)
+			f, err := files.Open(early, true)
+			require.NoError(t, err)
+			_, err = f.WriteAt([]byte("old"), 0)
+			require.NoError(t, err)
+			var syncs sync.WaitGroup
+			syncs.Go(func() { assert.NoError(t, f.Sync()) })
+			syncs.Go(func() { assert.NoError(t, files.SyncDir(cfg.Dir)) })
+			synctest.Wait()
+			_, err = f.WriteAt([]byte("new"), 0)
+			require.NoError(t, err)
+			require.NoError(t, files.Rename(early, filepath.Join(cfg.Dir, "late")))
+			syncs.Wait()
+			return f, nil
+		}))
+		n.Crash(1)
+		data, err := disk.ReadFile(n.Disk(1), early)
+		require.NoError(t, err)
+		assert.Equal(t, "old", string(data))
+	})
 }
 
 // If a member waited for a sync.Mutex that is held during a sync, time would stand still, and this test would hang.

@@ -65,8 +65,7 @@ func (r *run) addServer(id uint64, members map[uint64]string, join bool) *server
 func (s *server) supervise() {
 	r := s.run
 	s.check(os.Mkdir(string(s.dir), 0o700))
-	files := memfs.New()
-	files.SeparateDirs = true
+	files := newFiles(string(s.dir))
 	for r.clock.sleepToSlot(r.ctx, r.clock.units(0.1), sourceServer, s.id) {
 		if s.off.Load() {
 			continue
