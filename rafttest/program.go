@@ -35,7 +35,7 @@ type Program struct {
 	// its network access for good, and would otherwise wait forever. Let the member compact its log about
 	// every 20 entries, so that snapshots are tested.
 	Start func(Server) (Process, error)
-	// Members is the number of initial members, at most 9. Their ids begin at 1. Default 3.
+	// Members is the number of initial members, at most 9. Default 3.
 	Members int
 	// SyncTime is the usual duration of a sync on Server.FS. A few milliseconds let writes overlap with
 	// other work, and enable slow-disk faults. The default is 0, because any other value can hang a
@@ -59,9 +59,10 @@ type Program struct {
 // Server is the simulated environment of one member of a [Program]. The member must use nothing else
 // to store data, and to reach other members.
 type Server struct {
-	// ID is the member's raft.Config.ID.
+	// ID numbers the servers from 1. Use it as the member's raft.Config.ID, or choose another id that is unique and
+	// stays the same across restarts. The test learns that id from Watch.
 	ID uint64
-	// Members has the addresses of the initial members, such as "member-1:7000". If Join is set, it also has
+	// Members has the addresses of the initial members by Server.ID, such as "member-1:7000". If Join is set, it also has
 	// this member's address. It does not change across restarts.
 	Members map[uint64]string
 	// Join is true if this member will be added to an existing cluster with Process.Add. Such a member must
@@ -100,10 +101,11 @@ type Process struct {
 	// perform administrative operations, such as transferring leadership or demoting a voter.
 	Operate func(ctx context.Context, r *rand.Rand)
 	// Add adds a member that was started with Server.Join. The test retries the call, on any member, until
-	// the membership change has taken effect.
+	// the membership change has taken effect. id is the raft.Config.ID that the new member has passed to
+	// Server.Watch. If it has not done so, for example because it waits to be added, id is its Server.ID.
 	Add func(ctx context.Context, id uint64, address string) error
 	// Remove removes a member, which may be the leader. The test retries the call, on any member, until the
-	// removal has taken effect.
+	// removal has taken effect. id is as for Add.
 	Remove func(ctx context.Context, id uint64) error
 	// Closer must stop all goroutines of the member. It is also called after a crash, because goroutines
 	// cannot be killed. From the crash on, the member's writes, messages and responses are discarded.

@@ -36,7 +36,7 @@ func (r *run) request(s *server, in cluster.Operation, timeout time.Duration) er
 	if function == nil {
 		return errNoQuery
 	}
-	when := &circumstances{member: s.id, call: s.status()}
+	when := &circumstances{member: s.name(), call: s.status()}
 	op := porcupine.Operation{Input: in, Call: r.history.begin(), Metadata: when}
 	var answer []byte
 	var result error

@@ -106,7 +106,7 @@ func (p *process) leave(left remains, when string) {
 }
 
 func (p *process) end(when string) {
-	p.server.run.note("member %d %s%s", p.server.id, p.ending, when)
+	p.server.run.note("member %d %s%s", p.server.name(), p.ending, when)
 	p.cancel()
 }
 

@@ -62,28 +62,28 @@ func (r *run) follower() *server {
 }
 
 func (r *run) cutOff(s *server) {
-	r.note("member %d is cut off", s.id)
+	r.note("member %d is cut off", s.name())
 	r.net.isolate(s.id)
 }
 
 func (r *run) resetConnections(s *server) {
-	r.note("the connections of member %d break", s.id)
+	r.note("the connections of member %d break", s.name())
 	r.net.Reset(s.id)
 }
 
 func (r *run) delayFrom(s *server, units float64) {
-	r.note("data from member %d takes %v", s.id, r.clock.units(units).Round(time.Millisecond))
+	r.note("data from member %d takes %v", s.name(), r.clock.units(units).Round(time.Millisecond))
 	r.net.slow.Store(&slowLinks{from: s.id, delay: r.clock.units(units)})
 }
 
 func (r *run) delayTo(s *server, units float64) {
-	r.note("data to member %d takes %v", s.id, r.clock.units(units).Round(time.Millisecond))
+	r.note("data to member %d takes %v", s.name(), r.clock.units(units).Round(time.Millisecond))
 	r.net.slow.Store(&slowLinks{to: s.id, delay: r.clock.units(units)})
 }
 
 func (r *run) slowDisk(s *server) {
 	if r.SyncTime > 0 {
-		r.note("the disk of member %d is slow", s.id)
+		r.note("the disk of member %d is slow", s.name())
 		s.slowDisk.Store(true)
 	}
 }
@@ -92,7 +92,7 @@ func (r *run) slowDisk(s *server) {
 func (r *run) operate(s *server) {
 	rng := rand.New(rand.NewPCG(r.rand.Uint64(), 0))
 	if p := s.serving(); p != nil && p.api.Load().Operate != nil {
-		r.note("Operate is called on member %d", s.id)
+		r.note("Operate is called on member %d", s.name())
 		p.call("Operate", r.timeout(), func(ctx context.Context, api *Process) { api.Operate(ctx, rng) })
 		r.pause(0.1)
 	}
@@ -304,7 +304,7 @@ func (r *run) mixFaults() {
 			s.switchOff(r.anyCrash())
 		case 2:
 			other := r.anyServer()
-			r.note("members %d and %d are cut off from the rest", s.id, other.id)
+			r.note("members %d and %d are cut off from the rest", s.name(), other.name())
 			r.net.isolate(s.id, other.id)
 		case 3:
 			r.delayFrom(s, 2*r.rand.Float64())
@@ -342,5 +342,5 @@ func (r *run) loseMinority() {
 	if r.Seed%20 >= 18 {
 		r.pause(400)
 	}
-	r.requireProgress(rule.Recovery, fmt.Sprintf("with only member %d down", s.id), s)
+	r.requireProgress(rule.Recovery, fmt.Sprintf("with only member %d down", s.name()), s)
 }

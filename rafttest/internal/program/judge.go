@@ -13,12 +13,19 @@ import (
 	"github.com/raft/raft/rafttest/internal/watch"
 )
 
-// judge completes the result of a run that has ended, by checking the answers.
+// judge completes the result of a run that has ended.
 func (r *run) judge() Result {
 	result := r.journal.result()
-	if result.Failure != nil {
-		return result
+	if result.Failure == nil {
+		result = r.judgeAnswers(result)
 	}
+	if result.Failure != nil {
+		result.Failure.legend = r.ids.legend()
+	}
+	return result
+}
+
+func (r *run) judgeAnswers(result Result) Result {
 	for _, op := range r.history.ops {
 		if op.Input.(cluster.Operation).Read {
 			result.Reads++

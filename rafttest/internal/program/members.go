@@ -18,7 +18,7 @@ func (r *run) replaceMember() {
 		r.join()
 	}
 	conf := r.watch.Conf()
-	isLastVoter := slices.Equal(conf.Voters, []uint64{old.id})
+	isLastVoter := slices.Equal(conf.Voters, []uint64{old.raftID()})
 	if r.habits.api.Remove != nil && len(r.servers) > 2 && !isLastVoter {
 		r.leave(old)
 	}
@@ -32,14 +32,15 @@ func (r *run) join() {
 	for _, s := range r.servers {
 		members[s.id] = addressOf(s.id)
 	}
-	add := func(ctx context.Context, api *Process) error { return api.Add(ctx, id, addressOf(id)) }
 	absent := r.follower()
-	startsLate := r.rand.IntN(2) == 0 || !r.canSpare(absent)
-	r.note("member %d joins", id)
+	startsLate := r.Seed%2 == 1 || !r.canSpare(absent)
 	joiner := r.addServer(id, members, true)
+	add := func(ctx context.Context, api *Process) error { return api.Add(ctx, joiner.name(), addressOf(id)) }
+	r.awaitID(joiner)
+	r.note("member %d joins", joiner.name())
 	r.traps.set(onEvent(pick(r.rand, watch.GetsSnapshot, watch.AcksSnapshot, watch.AcksEntries)).on(joiner), crashing(r.anyCrash()))
 	if startsLate {
-		joiner.off.Store(true)
+		joiner.switchOff(shutDown)
 		_ = r.tryChange("Add", r.leader(), r.timeout()/6, add) // it may wait for the new member
 		changed := r.leader().status().Last
 		r.writeUntil(60, func() bool { return r.leader().status().First > changed })
@@ -60,11 +61,11 @@ func (r *run) join() {
 
 // leave stops the removed member only when all others have applied a later write. Until then, they might need its vote.
 func (r *run) leave(s *server) {
-	r.note("member %d leaves", s.id)
+	r.note("member %d leaves", s.name())
 	r.stopClients()
 	r.stopClients = r.startClients()
 	s.leaving.Store(true)
-	r.changeMembers("Remove", s, func(ctx context.Context, api *Process) error { return api.Remove(ctx, s.id) })
+	r.changeMembers("Remove", s, func(ctx context.Context, api *Process) error { return api.Remove(ctx, s.name()) })
 	r.requireRecovery()
 	s.switchOff(shutDown)
 	r.servers = slices.DeleteFunc(slices.Clone(r.servers), func(other *server) bool { return other == s })
@@ -88,7 +89,7 @@ func (r *run) changeMembers(name string, subject *server, change func(context.Co
 		r.stopClients()
 		r.endFaults()
 		if time.Since(began) > r.clock.patience() {
-			problem := fmt.Sprintf("%s(%d) does not succeed; on member %d: %.200v", name, subject.id, asked.id, err)
+			problem := fmt.Sprintf("%s(%d) does not succeed; on member %d: %.200v", name, subject.name(), asked.name(), err)
 			r.fail(rule.Recovery.Findingf("for %v, %s", r.clock.patience(), problem), append(r.net.suspects(2), r.watch.Suspects()...)...)
 		}
 		asked = r.servers[attempt%len(r.servers)]
@@ -110,8 +111,8 @@ func (r *run) isChanged(s *server, result error) bool {
 	case !r.habits.watched:
 		return result == nil
 	case s.join:
-		return conf.IsVoter(s.id) || conf.Contains(s.id) && result == nil
+		return conf.IsVoter(s.raftID()) || conf.Contains(s.raftID()) && result == nil
 	default:
-		return !conf.Contains(s.id)
+		return !conf.Contains(s.raftID())
 	}
 }

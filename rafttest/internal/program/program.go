@@ -10,7 +10,8 @@
 //	stacks.go    says where those goroutines are
 //	clock.go     random times that depend only on the seed
 //	server.go    starts processes
-//	crash.go     ends them, and copies their disks
+//	ids.go       the ids of their members
+//	crash.go     ends processes, and copies their disks
 //	disk.go      their files on Server.FS
 //	realdir.go   their real files
 //	network.go   their connections
@@ -131,6 +132,7 @@ type run struct {
 	clock   clock
 	net     network
 	watch   *watch.Cluster
+	ids     raftIDs
 	history history
 	traps   traps
 	sampler sampler
@@ -138,7 +140,7 @@ type run struct {
 
 	// Only the driver uses these.
 	rand *rand.Rand
-	// servers are those that belong to the cluster, by ascending id.
+	// servers are those that belong to the cluster, by ascending Server.ID.
 	servers     []*server
 	habits      habits
 	stopClients func()

@@ -47,7 +47,7 @@ func (r *run) warmUp() {
 	for _, s := range r.servers {
 		if r.ctx.Err() == nil && r.journal.result().Watched > 0 && !s.status().Watched() {
 			r.fail(rule.Setup.Findingf("member %d is not watched: start it from the Config that you pass to Server.Watch, "+
-				"and do not change its Logger afterwards", s.id))
+				"and do not change its Logger afterwards", s.name()))
 		}
 	}
 	if len(r.servers) > 1 && !r.net.dialed.Load() {
@@ -113,7 +113,7 @@ func (r *run) requireProgress(broken rule.Rule, when string, absent *server) {
 		case halfway == nil && waited > r.clock.patience()/2:
 			halfway = map[uint64]watch.Status{}
 			for _, s := range present {
-				halfway[s.id] = s.status()
+				halfway[s.raftID()] = s.status()
 			}
 			r.watch.ForgetLosses()
 		case waited > r.clock.patience():
@@ -127,7 +127,7 @@ func (r *run) requireProgress(broken rule.Rule, when string, absent *server) {
 func describeMembers(servers []*server) (text string) {
 	for _, s := range servers {
 		if status := s.status(); status.Watched() {
-			text += fmt.Sprintf("\n    member %d: leads %t, term %d, last index %d, applied %d", s.id, status.Leads, status.Term, status.Last, status.Applied)
+			text += fmt.Sprintf("\n    member %d: leads %t, term %d, last index %d, applied %d", s.name(), status.Leads, status.Term, status.Last, status.Applied)
 		}
 	}
 	return text
@@ -137,7 +137,7 @@ func describeMembers(servers []*server) (text string) {
 func (r *run) present(absent *server) []*server {
 	conf := r.watch.Conf()
 	return slices.DeleteFunc(slices.Clone(r.servers), func(s *server) bool {
-		return s == absent || s.leaving.Load() || r.watch.WasRemoved(s.id) && !conf.Contains(s.id)
+		return s == absent || s.leaving.Load() || r.watch.WasRemoved(s.raftID()) && !conf.Contains(s.raftID())
 	})
 }
 
@@ -168,7 +168,7 @@ func (r *run) tryProgress(servers []*server) error {
 	committed := servers[0].status().Committed
 	for _, s := range servers {
 		if !r.await(2, func() bool { return s.isUp() && (!s.status().Watched() || s.status().Applying >= committed) }) {
-			return fmt.Errorf("member %d does not catch up: it is at index %d of %d", s.id, s.status().Applying, committed)
+			return fmt.Errorf("member %d does not catch up: it is at index %d of %d", s.name(), s.status().Applying, committed)
 		}
 	}
 	return nil
@@ -181,13 +181,13 @@ func (r *run) unserved(call string, servers []*server, results []error, allVoter
 	}
 	if !slices.Contains(results, nil) {
 		i := max(0, slices.Index(servers, r.leader()))
-		return fmt.Errorf("no member serves a %s; member %d says: %w", call, servers[i].id, results[i])
+		return fmt.Errorf("no member serves a %s; member %d says: %w", call, servers[i].name(), results[i])
 	}
 	conf := r.watch.Conf()
 	for i, s := range servers {
-		isVoter := conf.IsVoter(s.id) || !r.habits.watched && r.habits.api.Operate == nil
+		isVoter := conf.IsVoter(s.raftID()) || !r.habits.watched && r.habits.api.Operate == nil
 		if allVoters && isVoter && results[i] != nil {
-			return fmt.Errorf("member %d serves no %s: %w", s.id, call, results[i])
+			return fmt.Errorf("member %d serves no %s: %w", s.name(), call, results[i])
 		}
 	}
 	return nil
@@ -207,7 +207,7 @@ func isQuorum(conf confchange.Config, servers []*server) bool {
 	isMajority := func(voters []uint64) bool {
 		n := 0
 		for _, s := range servers {
-			if slices.Contains(voters, s.id) {
+			if slices.Contains(voters, s.raftID()) {
 				n++
 			}
 		}

@@ -22,6 +22,7 @@ type Failure struct {
 	// Suspects are possible causes, the likeliest first.
 	Suspects []rule.Finding
 	timeline []event
+	legend   string
 }
 
 type event struct {
@@ -48,6 +49,9 @@ func (f *Failure) String() string {
 	}
 	for _, e := range f.timeline {
 		lines = append(lines, fmt.Sprintf("  %8.3fs %s", e.at.Seconds(), e.text))
+	}
+	if f.legend != "" {
+		lines = append(lines, f.legend)
 	}
 	return strings.Join(lines, "\n")
 }

@@ -85,7 +85,7 @@ func (s *server) supervise() {
 // check fails the run after an error of the test's own files or listeners.
 func (s *server) check(err error) {
 	if err != nil {
-		s.run.fail(rule.Setup.Findingf("the server of member %d: %v", s.id, err))
+		s.run.fail(rule.Setup.Findingf("the server of member %d: %v", s.name(), err))
 	}
 }
 
@@ -99,7 +99,7 @@ func (s *server) serving() *process {
 
 func (s *server) isUp() bool { return s.serving() != nil }
 
-func (s *server) status() watch.Status { return s.run.watch.Status(s.id) }
+func (s *server) status() watch.Status { return s.run.watch.Status(s.raftID()) }
 
 // crash returns when the process has crashed.
 func (s *server) crash(how ending) {
@@ -125,7 +125,7 @@ func (s *server) start(files *memfs.FS) *process {
 
 	var api Process
 	var err error
-	returned := r.guard(s.id, "Start", rule.Setup, func() {
+	returned := r.guard(s.name(), "Start", rule.Setup, func() {
 		api, err = r.Start(Server{
 			ID: s.id, Members: maps.Clone(s.members), Join: s.join, Listener: p.net, Dial: p.net.dial,
 			FS: p.disk, Dir: string(s.dir), Watch: p.attach, Fail: p.fail,
@@ -148,9 +148,7 @@ func (p *process) attach(cfg *raft.Config) {
 	switch {
 	case cfg == nil || cfg.Storage == nil:
 		r.fail(rule.Setup.Findingf("Server.Watch needs the complete Config: call it just before you start the Node or RawNode"))
-	case cfg.ID != p.server.id:
-		r.fail(rule.Setup.Findingf("member %d passed a Config with ID %d to Server.Watch: use Server.ID", p.server.id, cfg.ID))
-	default:
+	case p.learnID(cfg.ID):
 		r.journal.count(func(c *Coverage) { c.Watched = 1 })
 		r.watch.Attach(cfg, p)
 	}
@@ -164,8 +162,8 @@ func (p *process) fail(err error) {
 
 func (p *process) stopped(what string, err error) {
 	s := p.server
-	if !p.Crashed() && !s.leaving.Load() && !s.run.watch.WasRemoved(s.id) {
-		s.run.fail(rule.Recovery.Findingf("member %d %s: %v", s.id, what, err))
+	if !p.Crashed() && !s.leaving.Load() && !s.run.watch.WasRemoved(s.raftID()) {
+		s.run.fail(rule.Recovery.Findingf("member %d %s: %v", s.name(), what, err))
 	}
 }
 
@@ -181,7 +179,7 @@ func (p *process) close() {
 		}
 	}
 	if api := p.api.Load(); api != nil {
-		r.guard(s.id, "Close", rule.CleanShutdown, func() { _ = api.Close() }) // it may fail, because the network is gone
+		r.guard(s.name(), "Close", rule.CleanShutdown, func() { _ = api.Close() }) // it may fail, because the network is gone
 	}
 	if p.ending == shutDown {
 		p.remains.files = p.files.Clone()
@@ -200,7 +198,7 @@ func (p *process) call(name string, timeout time.Duration, f func(context.Contex
 	defer p.calls.Add(-1)
 	ctx, cancel := context.WithTimeout(p.ctx, timeout)
 	defer cancel()
-	returned := p.server.run.guard(p.server.id, name, rule.CleanShutdown, func() { f(ctx, p.api.Load()) })
+	returned := p.server.run.guard(p.server.name(), name, rule.CleanShutdown, func() { f(ctx, p.api.Load()) })
 	return returned && !p.Crashed()
 }
 
@@ -223,11 +221,11 @@ func (p *process) Notice(e watch.Event) {
 	s, r := p.server, p.server.run
 	switch e.Kind {
 	case watch.Starts:
-		r.note("member %d starts with Applied %d", s.id, e.Number)
+		r.note("member %d starts with Applied %d", s.name(), e.Number)
 	case watch.Leads:
-		r.note("member %d leads term %d", s.id, e.Number)
+		r.note("member %d leads term %d", s.name(), e.Number)
 	case watch.GetsSnapshot:
-		r.note("member %d gets a snapshot at index %d", s.id, e.Number)
+		r.note("member %d gets a snapshot at index %d", s.name(), e.Number)
 		r.journal.count(func(c *Coverage) { c.Snapshots++ })
 	}
 	// A missing sync proves nothing, because the log may be elsewhere. A power failure shows whether data are lost.

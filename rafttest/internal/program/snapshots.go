@@ -80,7 +80,9 @@ func (r *run) interruptSnapshots() {
 
 // loseSnapshot kills the receiver of a snapshot, some time after the leader's Ready.
 func (r *run) loseSnapshot(s *server, after time.Duration) {
-	isSent := func(m moment) bool { return m.event.Kind == watch.SendsSnapshot && m.event.Peer == s.id && s.isUp() }
+	isSent := func(m moment) bool {
+		return m.event.Kind == watch.SendsSnapshot && m.event.Peer == s.raftID() && s.isUp()
+	}
 	kill := func() { s.process.Load().crash(killed, ", while a snapshot is sent to it") }
 	r.traps.set(isSent, func(moment) {
 		s.off.Store(true)
