@@ -93,7 +93,8 @@ type Server struct {
 type Process struct {
 	// Do replicates a command, and returns the state machine's result. An error that matches
 	// raft.ErrProposalDropped promises that the command will never be applied. After any other error, the
-	// outcome is unknown.
+	// outcome is unknown. The Workload's Model gets nil only for such a command. If Do returns nil and no
+	// error, the Model gets an empty slice.
 	Do func(ctx context.Context, command []byte) ([]byte, error)
 	// Query performs a linearizable read.
 	Query func(ctx context.Context, question []byte) ([]byte, error)

@@ -37,17 +37,21 @@ func (r *run) request(s *server, in cluster.Operation, timeout time.Duration) er
 		return errNoQuery
 	}
 	when := &circumstances{member: s.name(), call: s.status()}
-	op := porcupine.Operation{Input: in, Call: r.history.begin(), Metadata: when}
+	op := porcupine.Operation{Input: in, Output: []byte(nil), Call: r.history.begin(), Metadata: when}
 	var answer []byte
 	var result error
 	err := errDown
 	if p.call(name, timeout, func(ctx context.Context, _ *Process) { answer, result = function(ctx, bytes.Clone(in.Data)) }) {
-		op.Output, err = bytes.Clone(answer), result
+		err = result
 	}
 	when.at = r.clock.now()
 	when.answer = s.status()
 	switch {
 	case err == nil:
+		op.Output = bytes.Clone(answer)
+		if answer == nil && !in.Read {
+			op.Output = []byte{} // to a Model, nil means that the outcome of a write is unknown
+		}
 		r.history.end(op, true)
 	case in.Read:
 	case !errors.Is(err, raft.ErrProposalDropped):

@@ -72,7 +72,6 @@ func (h *history) end(op porcupine.Operation, answered bool) {
 	h.clock++
 	op.Return = h.clock
 	if !answered {
-		op.Output = []byte(nil)
 		op.Return = math.MaxInt64
 		h.number += numbersPerUnknown
 	}

@@ -54,7 +54,7 @@ func (r *run) explain(verdict cluster.Verdict) *Failure {
 	}
 	when := verdict.Wrong.Metadata.(*circumstances)
 	isRead := verdict.Wrong.Input.(cluster.Operation).Read
-	suspects := slices.Concat(r.suspectEarlyAnswer(when.at), r.suspectFalseDrop(verdict.Wrong),
+	suspects := slices.Concat(r.suspectEarlyAnswer(when.at), r.suspectEmptyResult(verdict.Wrong), r.suspectFalseDrop(verdict.Wrong),
 		watch.SuspectsOfAnswer(when.member, isRead, when.call, when.answer))
 	if when.at < r.habits.learnedAt {
 		suspects = append(suspects, rule.Setup.Findingf("this was before any fault: does the Workload's Model fit your commands and answers?"))
@@ -75,6 +75,21 @@ func (r *run) suspectEarlyAnswer(before time.Duration) []rule.Finding {
 		}
 	}
 	return nil
+}
+
+// suspectEmptyResult tells whether the wrong answer is a write that has succeeded without a result.
+func (r *run) suspectEmptyResult(wrong *porcupine.Operation) []rule.Finding {
+	if wrong.Input.(cluster.Operation).Read || len(wrong.Output.([]byte)) > 0 {
+		return nil
+	}
+	ops := slices.Clone(r.history.ops)
+	i := slices.IndexFunc(ops, func(op porcupine.Operation) bool { return op.Call == wrong.Call })
+	ops[i].Output = []byte(nil)
+	if !cluster.Fits(r.Workload.Model, ops, wrong.Return) {
+		return nil
+	}
+	return []rule.Finding{rule.Setup.Findingf("Do succeeded on member %d with an empty result: return the state machine's result, "+
+		"or let the Model accept an empty one, which is not nil", wrong.Metadata.(*circumstances).member)}
 }
 
 // suspectFalseDrop looks for a write that was reported as dropped, but would explain the wrong answer.

@@ -1,0 +1,58 @@
+package program_test
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/program"
+)
+
+// withoutResults lets Do return nil. Query returns nil for a counter that was never written.
+func withoutResults(cfg program.Config) program.Config {
+	start := cfg.Start
+	cfg.Start = func(s program.Server) (program.Process, error) {
+		p, err := start(s)
+		do, query := p.Do, p.Query
+		p.Do = func(ctx context.Context, command []byte) ([]byte, error) {
+			_, err := do(ctx, command)
+			return nil, err
+		}
+		p.Query = func(ctx context.Context, question []byte) ([]byte, error) {
+			answer, err := query(ctx, question)
+			if string(answer) == "0" {
+				answer = nil
+			}
+			return answer, err
+		}
+		return p, err
+	}
+	return cfg
+}
+
+func TestProgramJudgesASuccessWithoutItsResult(t *testing.T) {
+	cfg := withoutResults(callerWith(nil))
+	assert.Regexp(t, `(?s)^rule Linearizability.*does not fit:\s+\S+ member \d: Do\("k\d+"\) = ""\n`+
+		`Possible cause: rule Setup: Do succeeded on member \d with an empty result`, program.Run(t, cfg).Failure)
+}
+
+func TestProgramPassesWritesThatHaveNoResult(t *testing.T) {
+	cfg := withoutResults(callerWith(nil))
+	step := cfg.Workload.Model.Step
+	cfg.Workload.Model.Step = func(state, input, output any) (bool, any) {
+		answer := output.([]byte)
+		switch {
+		case !input.(cluster.Operation).Read:
+			return len(answer) == 0, state.(int) + 1
+		case state == 0:
+			return answer == nil, state // the nil of a read stays nil
+		}
+		fits, _ := step(state, input, output)
+		return fits && answer != nil, state
+	}
+	result := program.Run(t, cfg)
+	assert.Nil(t, result.Failure)
+	assert.Equal(t, 1, result.Linearizable)
+}
