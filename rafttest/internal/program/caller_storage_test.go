@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -102,8 +104,18 @@ func (c *caller) write(rd raft.Ready) error {
 	return c.disk.Write(&batch)
 }
 
+func (c *caller) delaysCompaction() bool {
+	switch {
+	case c.has("a leader keeps what a follower lacks"):
+		return slices.ContainsFunc(c.node.Status().Progress, func(p raft.PeerStatus) bool { return p.Match < c.applied-5 })
+	case c.has("compacts on a timer"):
+		return time.Now().Second()%20 >= 2
+	}
+	return false
+}
+
 func (c *caller) compact() error {
-	if c.applied < c.snapshotAt+20 || c.has("never compacts") {
+	if c.applied < c.snapshotAt+20 || c.has("never compacts") || c.delaysCompaction() {
 		return nil
 	}
 	data, err := json.Marshal(c.counts)

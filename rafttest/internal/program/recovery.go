@@ -22,7 +22,7 @@ type habits struct {
 	api Process
 	// A program may serve only on its leader. These are set if followers served too, before any fault.
 	followersWrite, followersRead bool
-	// keepsLog is set if many writes have caused no compaction.
+	// keepsLog is set if many writes and a long wait have caused no compaction on any member.
 	keepsLog bool
 }
 

@@ -1,27 +1,75 @@
 package program
 
 import (
+	"slices"
 	"time"
 
 	"github.com/raft/raft/rafttest/internal/watch"
 )
 
-// maxLag is the number of writes within which a leader must compact its log, or no member will need a snapshot.
-const maxLag = 300
+// A member must compact its log within maxLag writes and then maxCompactionDelay election timeouts, or no member will need a snapshot.
+const (
+	maxLag             = 300
+	maxCompactionDelay = 60
+)
 
-// outrun writes until the leader has compacted entries that an absent member lacks.
+// hasOutrun reports whether a member has compacted entries that an absent one lacks.
+func (s *server) hasOutrun(absent *server) bool {
+	const margin = 4 // entries may wait in the transport
+	return s.status().First > absent.status().Last+margin
+}
+
+// outrun writes until the leader has compacted entries that an absent member lacks. Some leaders keep those entries,
+// while their followers compact. Then a follower must take over.
 func (r *run) outrun(absent *server) bool {
 	if !r.habits.watched {
 		return r.writeUntil(maxLag/4, func() bool { return false })
 	}
-	if r.habits.keepsLog {
+	if !r.forceCompaction(absent) {
 		return false
 	}
-	const margin = 4 // entries may wait in the transport
-	before := r.leader().status()
-	outran := r.writeUntil(maxLag, func() bool { return r.leader().status().First > absent.status().Last+margin })
-	r.habits.keepsLog = !outran && r.leader().status().Committed >= before.Committed+maxLag
-	return outran
+	for changes := 0; !r.writeUntil(60, func() bool { return r.leader().hasOutrun(absent) }); changes++ {
+		if changes == 4 {
+			return false
+		}
+		r.changeLeader()
+	}
+	return true
+}
+
+// forceCompaction writes, and then waits, until any member has compacted entries that an absent one lacks.
+func (r *run) forceCompaction(absent *server) bool {
+	others := r.present(absent)
+	if r.habits.keepsLog || len(others) == 0 {
+		return false
+	}
+	compacted := func() bool { return slices.ContainsFunc(others, func(s *server) bool { return s.hasOutrun(absent) }) }
+	before := absent.status().Committed
+	if r.writeUntil(maxLag, compacted) {
+		return true
+	}
+	if absent.status().Committed < before+maxLag {
+		return false // the writes have failed
+	}
+	// The program may compact on a timer.
+	r.stopClients()
+	for waited := 0; waited < maxCompactionDelay && !compacted(); waited += 2 {
+		r.pause(2)
+		r.burst(r.leader(), 1, r.timeout()/6)
+	}
+	r.stopClients = r.startClients()
+	r.habits.keepsLog = !compacted()
+	return compacted()
+}
+
+// changeLeader restarts the leader so late that another member probably campaigns first.
+func (r *run) changeLeader() {
+	if old := r.leader(); old.status().Leads {
+		old.switchOff(shutDown)
+		r.pause(1)
+		old.off.Store(false)
+	}
+	r.await(6, func() bool { return r.leader().status().Leads })
 }
 
 // installSnapshot lets a running member miss commands and a configuration change. The member must serve from
