@@ -29,6 +29,8 @@ type Net struct {
 	conns     map[*Conn]struct{} // the ends that are open
 	// islands are sets of servers. A server in a set reaches only the other servers in that set.
 	islands [][]uint64
+	// hubs are servers. If there are any, each link needs one at an end.
+	hubs []uint64
 	// narrow are the servers whose links drop large packets.
 	narrow []uint64
 	// choked: see Choke.
@@ -78,6 +80,13 @@ func (n *Net) Isolate(servers ...uint64) {
 	n.islands = append(n.islands, slices.Clone(servers))
 }
 
+// Star separates all other servers from each other, but not from the hub, until Heal is called.
+func (n *Net) Star(hub uint64) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.hubs = append(n.hubs, hub)
+}
+
 // DropLarge drops all writes of more than mtu bytes to and from a server, until Heal is called. The later bytes of
 // their connections wait behind them.
 func (n *Net) DropLarge(server uint64) {
@@ -98,6 +107,7 @@ func (n *Net) Heal() {
 		}
 	}
 	n.islands, n.narrow, n.choked = nil, nil, false
+	n.hubs = nil
 	n.wakeAll()
 }
 
@@ -118,6 +128,9 @@ func (n *Net) Linked(a, b uint64) bool {
 }
 
 func (n *Net) linked(a, b uint64) bool {
+	if len(n.hubs) > 0 && a != b && !slices.Contains(n.hubs, a) && !slices.Contains(n.hubs, b) {
+		return false
+	}
 	return !slices.ContainsFunc(n.islands, func(s []uint64) bool { return slices.Contains(s, a) != slices.Contains(s, b) })
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 
 	"google.golang.org/protobuf/encoding/protodelim"
 
@@ -14,6 +15,9 @@ import (
 
 func (c *caller) send(messages []*raftpb.Message) {
 	for _, m := range messages {
+		if c.has("sends only to known members") && !c.knows(m.To) {
+			continue
+		}
 		queue := c.queues[m.To]
 		if queue == nil {
 			queue = make(chan *raftpb.Message, 64)
@@ -29,6 +33,10 @@ func (c *caller) send(messages []*raftpb.Message) {
 		case <-c.ctx.Done():
 		}
 	}
+}
+
+func (c *caller) knows(id uint64) bool {
+	return c.Members[id] != "" || slices.Contains(c.conf.GetVoters(), id)
 }
 
 // report always says that a snapshot has failed, because this transport has no receipts.

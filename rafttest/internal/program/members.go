@@ -24,7 +24,7 @@ func (r *run) replaceMember() {
 	}
 }
 
-// join adds a member while another one is down, or the new one itself. Later, the members
+// join adds a member while another one is down, or, with odd seeds, the new one itself. Later, the members
 // know of the change only from their snapshots.
 func (r *run) join() {
 	id := uint64(r.Members) + 1
@@ -46,17 +46,74 @@ func (r *run) join() {
 		r.writeUntil(60, func() bool { return r.leader().status().First > changed })
 		r.cutAllPower()
 		r.repair()
+		r.changeMembers("Add", joiner, 1, add)
 	} else {
 		absent.switchOff(r.anyCrash())
+		r.changeMembers("Add", joiner, 3, add) // a crash of the leader may spoil an attempt
 	}
-	r.changeMembers("Add", joiner, add)
 	if absent.off.Load() {
-		r.outrun(absent)
+		r.returnToNewLeader(absent, joiner)
 	}
 	r.endFaults()
 	r.requireRecovery()
 	r.audit()
 	r.journal.count(func(c *Coverage) { c.Joins++ })
+}
+
+// returnToNewLeader starts an absent member under a leader of which it has never heard.
+func (r *run) returnToNewLeader(absent, joiner *server) {
+	outran := r.outrun(absent)
+	if !r.elect(joiner) {
+		return
+	}
+	if outran {
+		r.writeUntil(60, func() bool { return joiner.hasOutrun(absent) })
+	}
+	r.endFaults()
+	r.requireRecovery()
+}
+
+// elect makes a voter the leader, and reports whether that has worked. It restarts the present leader, and lets
+// the others reach only that voter. With four voters or more, none of them can then win an election.
+func (r *run) elect(s *server) bool {
+	r.stopClients()
+	r.traps.set(nil, nil)
+	canWin := func() bool {
+		status, leader := s.status(), r.leader().status()
+		return s.isUp() && status.Conf.IsVoter(s.raftID()) && leader.Leads && status.Last >= leader.Last
+	}
+	if !r.habits.watched || !r.await(4, canWin) {
+		return false
+	}
+	if old := r.leader(); old != s {
+		r.note("the other members reach only member %d", s.name())
+		r.net.partitioned.Store(true)
+		r.net.Star(s.id)
+		old.crash(shutDown)
+	}
+	return r.await(12, func() bool { return s.status().Leads })
+}
+
+// suspectUnknownLeader looks for a member that has missed the addition of the leader, and does not answer it.
+func (r *run) suspectUnknownLeader(servers []*server) []rule.Finding {
+	leader := r.leader()
+	if !leader.join || !leader.status().Leads {
+		return nil
+	}
+	for _, s := range servers {
+		if !s.knows(leader) && r.watch.Unanswered(leader.raftID(), s.raftID()) {
+			return []rule.Finding{rule.DeliverEventually.Findingf("member %d has missed the addition of member %d, which now leads and gets no response from it: "+
+				"accept a sender that is not in the configuration yet, and learn its address from it (in rafthttp, set AdmitPeer and AdvertiseURL)",
+				s.name(), leader.name())}
+		}
+	}
+	return nil
+}
+
+// knows reports whether a member has another one in its configuration.
+func (s *server) knows(other *server) bool {
+	conf := s.status().Conf
+	return conf.Contains(other.raftID())
 }
 
 // leave stops the removed member only when all others have applied a later write. Until then, they might need its vote.
@@ -65,7 +122,7 @@ func (r *run) leave(s *server) {
 	r.stopClients()
 	r.stopClients = r.startClients()
 	s.leaving.Store(true)
-	r.changeMembers("Remove", s, func(ctx context.Context, api *Process) error { return api.Remove(ctx, s.name()) })
+	r.changeMembers("Remove", s, 1, func(ctx context.Context, api *Process) error { return api.Remove(ctx, s.name()) })
 	r.requireRecovery()
 	s.switchOff(shutDown)
 	r.servers = slices.DeleteFunc(slices.Clone(r.servers), func(other *server) bool { return other == s })
@@ -74,14 +131,19 @@ func (r *run) leave(s *server) {
 
 var errNoEffect = errors.New("it returned nil, but the configuration has not changed")
 
-// changeMembers repeats Add or Remove until it has taken effect, as an operator would. It asks the leader, and then
-// each member in turn. The faults end after the first attempt that fails.
-func (r *run) changeMembers(name string, subject *server, change func(context.Context, *Process) error) {
+// changeMembers repeats Add or Remove until it has taken effect, as an operator would. The first onLeader attempts
+// go to the leader. If they fail, the faults end, and it asks each member in turn.
+func (r *run) changeMembers(name string, subject *server, onLeader int, change func(context.Context, *Process) error) {
 	asked := r.leader()
 	for began, attempt := time.Now(), 0; r.ctx.Err() == nil; attempt++ {
 		err := r.tryChange(name, asked, r.timeout(), change)
 		if r.await(1, func() bool { return r.isChanged(subject, err) }) {
 			return
+		}
+		if attempt+1 < onLeader {
+			r.await(4, func() bool { return r.leader().status().Leads })
+			asked = r.leader()
+			continue
 		}
 		if err == nil {
 			err = errNoEffect

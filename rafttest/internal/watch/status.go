@@ -115,6 +115,13 @@ func (c *Cluster) Missing(kind raftpb.MessageType) (n int) {
 	return n
 }
 
+// Unanswered reports whether many heartbeats of a leader in a row have not reached a member, or its responses not the leader.
+func (c *Cluster) Unanswered(leader, member uint64) bool {
+	c.lock()
+	defer c.unlock()
+	return max(c.link(leader, member).missing[raftpb.MsgHeartbeat], c.link(member, leader).missing[raftpb.MsgHeartbeatResp]) >= manyMessages
+}
+
 // SuspectsOfAnswer returns possible causes of a member's wrong answer, the likeliest first. It takes the member's status
 // when the call began, and when it returned.
 func SuspectsOfAnswer(id uint64, read bool, call, answer Status) (suspects []rule.Finding) {
