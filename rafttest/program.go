@@ -142,8 +142,7 @@ func (p Program) Check(t *testing.T, n int) {
 		t.Fatalf("rafttest: %v", rule.Setup.Findingf("no run could be checked for linearizability within ten seconds: "+
 			"give the Workload's Model a Partition by key, and use new keys as the numbers grow"))
 	}
-	t.Logf("rafttest: seeds %d to %d passed, with %d writes, %d reads, %d crashes, %d snapshots received, %d members added and %d removed",
-		p.Seed, p.Seed+uint64(n)-1, total.Writes, total.Reads, total.Crashes, total.Snapshots, total.Joins, total.Removals)
+	t.Logf("rafttest: seeds %d to %d passed, with %s", p.Seed, p.Seed+uint64(n)-1, tested(total))
 	for _, gap := range p.untested(total, n) {
 		t.Logf("rafttest: not tested: %s", gap)
 	}
@@ -171,26 +170,4 @@ func (p Program) config(seed uint64) program.Config {
 		return program.Process(process), err
 	}
 	return program.Config{Start: start, Members: p.Members, SyncTime: p.SyncTime, Timeout: p.Timeout, Workload: p.Workload, Seed: seed}
-}
-
-// untested says what n runs have left out, and why.
-func (p Program) untested(c program.Coverage, n int) (gaps []string) {
-	add := func(missing bool, format string, args ...any) {
-		if missing {
-			gaps = append(gaps, fmt.Sprintf(format, args...))
-		}
-	}
-	add(c.Watched == 0, "the contract, because Start does not call Server.Watch")
-	add(c.Watched > 0 && c.Snapshots == 0, "snapshots, because no snapshot was ever sent; compact the log about every 20 entries")
-	add(c.OnFS == 0, "syncs, because no file is on Server.FS")
-	add(c.OnRealFiles > 0, "syncs of the real files below Server.Dir, which keep their unsynced data")
-	add(c.OnRealFiles > 0, "most crashes between two writes to real files, because those cannot be intercepted; %d fell there", c.BetweenRealWrites)
-	add(c.OnFS > 0 && p.SyncTime == 0, "slow disks, because SyncTime is 0")
-	add(c.WithoutFetches > 0, "slow reads of the Storage, because Config.BackgroundFetch is not set")
-	add(c.Reads == 0, "reads, because Process.Query is nil")
-	add(c.Linearizable == 0, "the responses, because the Workload has no Model")
-	add(c.Linearizable > 0 && c.Linearizable < n, "the responses of %d runs, because checking them took over ten seconds", n-c.Linearizable)
-	add(c.Joins == 0, "members that join, because Process.Add is nil")
-	add(c.Removals == 0, "members that leave, which needs Process.Remove and three members")
-	return gaps
 }

@@ -29,16 +29,53 @@ func TestProgramRefusesWrongFields(t *testing.T) {
 }
 
 func TestProgramSaysWhatItHasNotTested(t *testing.T) {
-	for want, edit := range map[string]func(*program.Coverage){
-		"^$":                        func(*program.Coverage) {},
-		"no snapshot was ever sent": func(c *program.Coverage) { c.Snapshots = 0 },
-		"^the contract":             func(c *program.Coverage) { c.Watched = 0 },
-		"^slow reads":               func(c *program.Coverage) { c.WithoutFetches = 2 },
-		"^syncs":                    func(c *program.Coverage) { c.OnFS = 0 },
-		"^the responses of 1 runs":  func(c *program.Coverage) { c.Linearizable = 1 },
+	type coverage = program.Coverage
+	for _, tt := range []struct {
+		want string // all gaps
+		edit func(*Program, *coverage)
+	}{
+		{"", func(*Program, *coverage) {}},
+		{"the contract", func(_ *Program, c *coverage) { c.Watched, c.Compacted, c.FollowerWrites, c.NewLeaders = 0, 0, 0, 0 }},
+		{"snapshots and compaction", func(_ *Program, c *coverage) { c.Compacted, c.CompactedStarts, c.Snapshots = 0, 0, 0 }},
+		{"snapshots from the leader", func(_ *Program, c *coverage) { c.Snapshots, c.CatchUpSnapshots = 0, 0 }},
+		{"snapshots for .* only new members", func(_ *Program, c *coverage) { c.CatchUpSnapshots = 0 }},
+		{"snapshots for .* three voters\nthat the others serve", func(_ *Program, c *coverage) { c.CatchUpSnapshots, c.Outages = 0, 0 }},
+		{"snapshots that are lost", func(_ *Program, c *coverage) { c.LostSnapshots = 0 }},
+		{"restarts from a snapshot", func(_ *Program, c *coverage) { c.CompactedStarts = 0 }},
+		{"entries that are overwritten", func(_ *Program, c *coverage) { c.Overwrites = 0 }},
+		{"syncs", func(_ *Program, c *coverage) { c.OnFS, c.DiskCrashes = 0, 0 }},
+		{"crashes between", func(_ *Program, c *coverage) { c.DiskCrashes = 0 }},
+		{"slow reads", func(_ *Program, c *coverage) { c.WithoutFetches = 2 }},
+		{"slow disks.*\nlate results", func(p *Program, _ *coverage) { p.SyncTime = 0 }},
+		{"reads, because", func(_ *Program, c *coverage) { c.Reads, c.FollowerReads = 0, 0 }},
+		{"writes on a follower.*\nreads on a follower", func(_ *Program, c *coverage) { c.FollowerWrites, c.FollowerReads = 0, 0 }},
+		{"the results of Do", func(p *Program, _ *coverage) { p.Workload = nil }},
+		{"reads, .*\nthe state machine", func(p *Program, c *coverage) { p.Workload, c.Reads = nil, 0 }},
+		{"the responses, because", func(_ *Program, c *coverage) { c.Linearizable = 0 }},
+		{"the responses of 1 runs", func(_ *Program, c *coverage) { c.Linearizable = 1 }},
+		{"your own operations", func(_ *Program, c *coverage) { c.Operations = 0 }},
+		{"an outage of over", func(_ *Program, c *coverage) { c.LongOutages = 0 }},
+		{"members that join", func(_ *Program, c *coverage) { c.Joins, c.NewLeaders = 0, 0 }},
+		{"a leader that joined", func(_ *Program, c *coverage) { c.NewLeaders = 0 }},
+		{"members that leave", func(_ *Program, c *coverage) { c.Removals = 0 }},
 	} {
-		covered := program.Coverage{Writes: 9, Reads: 9, Snapshots: 2, Joins: 2, Removals: 2, Watched: 2, OnFS: 2, Linearizable: 2}
-		edit(&covered)
-		assert.Regexp(t, want, strings.Join(Program{SyncTime: 1}.untested(covered, 2), "; "))
+		run := coverage{
+			Writes: 9, Reads: 9, FollowerWrites: 1, FollowerReads: 1, Operations: 1, Crashes: 1, DiskCrashes: 1, Outages: 1, LongOutages: 1,
+			Overwrites: 1, Compacted: 1, CompactedStarts: 1, Snapshots: 1, CatchUpSnapshots: 1, LostSnapshots: 1,
+			Joins: 1, Removals: 1, NewLeaders: 1, Watched: 1, OnFS: 1, Linearizable: 1,
+		}
+		var total coverage
+		total.Add(run)
+		total.Add(run)
+		p := Program{SyncTime: 1, Workload: &Workload{}}
+		tt.edit(&p, &total)
+		got := strings.Join(p.untested(total, 2), "\n")
+		assert.Regexp(t, "^"+tt.want+".*$", got)
+		assert.Equal(t, tt.want == "", got == "", got)
 	}
+}
+
+func TestProgramCountsSnapshotsOnlyIfItSeesThem(t *testing.T) {
+	assert.Contains(t, tested(program.Coverage{Watched: 1}), "0 snapshots")
+	assert.NotContains(t, tested(program.Coverage{}), "snapshots")
 }

@@ -94,6 +94,7 @@ func (r *run) operate(s *server) {
 	if p := s.serving(); p != nil && p.api.Load().Operate != nil {
 		r.note("Operate is called on member %d", s.name())
 		p.call("Operate", r.timeout(), func(ctx context.Context, api *Process) { api.Operate(ctx, rng) })
+		r.journal.count(func(c *Coverage) { c.Operations++ })
 		r.pause(0.1)
 	}
 }
@@ -341,6 +342,10 @@ func (r *run) loseMinority() {
 	r.pause(15)
 	if r.Seed%20 >= 18 {
 		r.pause(400)
+		r.journal.count(func(c *Coverage) { c.LongOutages++ })
 	}
 	r.requireProgress(rule.Recovery, fmt.Sprintf("with only member %d down", s.name()), s)
+	if r.canSpare(s) {
+		r.journal.count(func(c *Coverage) { c.Outages++ })
+	}
 }

@@ -26,13 +26,7 @@ func (r *run) judge() Result {
 }
 
 func (r *run) judgeAnswers(result Result) Result {
-	for _, op := range r.history.ops {
-		if op.Input.(cluster.Operation).Read {
-			result.Reads++
-		} else if op.Return != math.MaxInt64 {
-			result.Writes++
-		}
-	}
+	result.countCalls(&r.history)
 	if r.Workload.Model.Step == nil {
 		return result
 	}

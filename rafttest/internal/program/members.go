@@ -69,8 +69,12 @@ func (r *run) returnToNewLeader(absent, joiner *server) {
 	if outran {
 		r.writeUntil(60, func() bool { return joiner.hasOutrun(absent) })
 	}
+	term, knewLeader := joiner.status().Term, absent.knows(joiner)
 	r.endFaults()
 	r.requireRecovery()
+	if status := joiner.status(); status.Leads && status.Term == term && !knewLeader {
+		r.journal.count(func(c *Coverage) { c.NewLeaders++ })
+	}
 }
 
 // elect makes a voter the leader, and reports whether that has worked. It restarts the present leader, and lets

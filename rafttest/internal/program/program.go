@@ -22,6 +22,7 @@
 //	episodes.go  the faults; snapshots.go and members.go have more
 //	fetches.go   slow reads
 //	recovery.go  the check after each episode
+//	coverage.go  counts what a run has tested
 //	report.go    the timeline, and the text of a failure
 package program
 
@@ -86,10 +87,25 @@ type Result struct {
 type Coverage struct {
 	// Writes and Reads count the calls that returned nil.
 	Writes, Reads int
-	Crashes       int
-	// Snapshots counts those that members have received.
-	Snapshots       int
+	// FollowerWrites and FollowerReads count those among them whose member did not lead.
+	FollowerWrites, FollowerReads int
+	// Operations counts the calls of Process.Operate.
+	Operations int
+	// DiskCrashes counts the crashes just before an operation of Server.FS.
+	Crashes, DiskCrashes int
+	// Outages counts the times that the others served while a member was down, and LongOutages those that filled their queues.
+	Outages, LongOutages int
+	// Overwrites counts the writes that replaced entries.
+	Overwrites int
+	// Compacted counts the runs in which a member compacted its log, and CompactedStarts the restarts with such a log.
+	Compacted, CompactedStarts int
+	// Snapshots counts those that members have received, and CatchUpSnapshots those whose receiver was not new.
+	Snapshots, CatchUpSnapshots int
+	// LostSnapshots counts those whose receiver was killed on their way.
+	LostSnapshots   int
 	Joins, Removals int
+	// NewLeaders counts the members that have caught up under a leader that joined while they were down.
+	NewLeaders int
 	// These count runs: those under Server.Watch, with files on Server.FS, and with a history that a model has accepted.
 	Watched, OnFS, Linearizable int
 	// WithoutFetches counts the watched runs in which no member has Config.BackgroundFetch.
@@ -102,8 +118,20 @@ type Coverage struct {
 func (c *Coverage) Add(other Coverage) {
 	c.Writes += other.Writes
 	c.Reads += other.Reads
+	c.FollowerWrites += other.FollowerWrites
+	c.FollowerReads += other.FollowerReads
+	c.Operations += other.Operations
 	c.Crashes += other.Crashes
+	c.DiskCrashes += other.DiskCrashes
+	c.Outages += other.Outages
+	c.LongOutages += other.LongOutages
+	c.Overwrites += other.Overwrites
+	c.Compacted += other.Compacted
+	c.CompactedStarts += other.CompactedStarts
 	c.Snapshots += other.Snapshots
+	c.CatchUpSnapshots += other.CatchUpSnapshots
+	c.LostSnapshots += other.LostSnapshots
+	c.NewLeaders += other.NewLeaders
 	c.Joins += other.Joins
 	c.Removals += other.Removals
 	c.Watched += other.Watched
@@ -133,6 +161,7 @@ type run struct {
 	net     network
 	watch   *watch.Cluster
 	ids     raftIDs
+	logs    logStates
 	history history
 	traps   traps
 	sampler sampler

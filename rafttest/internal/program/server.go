@@ -226,8 +226,8 @@ func (p *process) Notice(e watch.Event) {
 		r.note("member %d leads term %d", s.name(), e.Number)
 	case watch.GetsSnapshot:
 		r.note("member %d gets a snapshot at index %d", s.name(), e.Number)
-		r.journal.count(func(c *Coverage) { c.Snapshots++ })
 	}
+	r.countEvent(s, e)
 	// A missing sync proves nothing, because the log may be elsewhere. A power failure shows whether data are lost.
 	if e.Unsynced && r.traps.mayProbe(e.Kind) {
 		p.crash(powerLost, afterAck)

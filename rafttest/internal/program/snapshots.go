@@ -142,6 +142,8 @@ func (r *run) loseSnapshot(s *server, after time.Duration) {
 		}
 	})
 	r.repair()
-	r.await(10, r.traps.isSprung)
+	if r.await(10, r.traps.isSprung) {
+		r.journal.count(func(c *Coverage) { c.LostSnapshots++ })
+	}
 	r.pause(1)
 }

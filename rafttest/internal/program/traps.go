@@ -60,6 +60,9 @@ func (t *traps) pass(m moment) {
 	if t.trigger != nil && !m.Crashed() && t.trigger(m) {
 		t.trigger = nil
 		t.fault(m)
+		if m.op != "" && m.Crashed() {
+			m.server.run.journal.count(func(c *Coverage) { c.DiskCrashes++ })
+		}
 	}
 }
 

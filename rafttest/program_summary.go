@@ -1,0 +1,93 @@
+package rafttest
+
+import (
+	"fmt"
+
+	"github.com/raft/raft/rafttest/internal/program"
+)
+
+// tested says what the runs of a Program have done.
+func tested(c program.Coverage) string {
+	snapshots := ""
+	if c.Watched > 0 {
+		snapshots = fmt.Sprintf("%d snapshots received, ", c.Snapshots)
+	}
+	return fmt.Sprintf("%d writes, %d reads, %d crashes, %s%d members added and %d removed", c.Writes, c.Reads, c.Crashes, snapshots, c.Joins, c.Removals)
+}
+
+// gaps lists what the runs of a Program have left out, and why.
+type gaps []string
+
+func (g *gaps) add(missing bool, format string, args ...any) {
+	if missing {
+		*g = append(*g, fmt.Sprintf(format, args...))
+	}
+}
+
+// untested returns the gaps of n runs. It names no gap that follows from another one.
+func (p Program) untested(c program.Coverage, n int) (g gaps) {
+	if c.Watched == 0 {
+		g.add(true, "the contract, slow reads, and faults that are timed to votes, writes, snapshots or a new leader, because Start does not call Server.Watch")
+	} else {
+		g.addLog(c)
+	}
+	g.addDisk(p, c)
+	g.addCalls(p, c, n)
+	g.addMembers(c)
+	g.add(n == 1, "the faults that take turns between even and odd seeds")
+	return g
+}
+
+func (g *gaps) addLog(c program.Coverage) {
+	const advice = "let members compact entries that an absent member lacks"
+	switch {
+	case c.Compacted == 0:
+		g.add(true, "snapshots and compaction, because no member has compacted its log; compact it about every 20 entries")
+	case c.CatchUpSnapshots == 0 && c.Outages == 0:
+		g.add(true, "snapshots for a member that has fallen behind, which needs three voters")
+	case c.Snapshots == 0:
+		g.add(true, "snapshots from the leader, because no member has needed one; %s", advice)
+	case c.CatchUpSnapshots == 0:
+		g.add(true, "snapshots for a member that has fallen behind, because only new members have needed one; %s", advice)
+	case c.LostSnapshots == 0:
+		g.add(true, "snapshots that are lost on their way, because the leader sent none during that fault")
+	}
+	g.add(c.Compacted > 0 && c.CompactedStarts == 0, "restarts from a snapshot, because no member crashed after a compaction; compact the log about every 20 entries")
+	g.add(c.Overwrites == 0, "entries that are overwritten, because no member had to replace a part of its log")
+}
+
+func (g *gaps) addDisk(p Program, c program.Coverage) {
+	g.add(c.OnFS == 0, "syncs, and crashes between two operations of Server.FS, because no file is on it")
+	g.add(c.OnFS > 0 && c.DiskCrashes == 0, "crashes between two operations of Server.FS, because no member changed it during those faults")
+	g.add(c.OnRealFiles > 0, "syncs of the real files below Server.Dir, which keep their unsynced data")
+	g.add(c.OnRealFiles > 0, "most crashes between two writes to real files, because those cannot be intercepted; %d fell there", c.BetweenRealWrites)
+	g.add(c.OnFS > 0 && p.SyncTime == 0, "slow disks, because SyncTime is 0")
+	g.add(c.WithoutFetches > 0, "slow reads of the Storage, because Config.BackgroundFetch is not set")
+	g.add(c.Watched > c.WithoutFetches && p.SyncTime == 0, "late results of fetches, which need a Node and a SyncTime")
+}
+
+func (g *gaps) addCalls(p Program, c program.Coverage, n int) {
+	g.add(c.Reads == 0, "reads, because Process.Query is nil")
+	g.add(c.Watched > 0 && c.FollowerWrites == 0, "writes on a follower, because none has succeeded")
+	g.add(c.Watched > 0 && c.Reads > 0 && c.FollowerReads == 0, "reads on a follower, because none has succeeded")
+	switch {
+	case c.Linearizable == 0:
+		g.add(true, "the responses, because the Workload has no Model")
+	case p.Workload == nil && c.Reads == 0:
+		g.add(true, "the state machine, because the default Workload checks only reads")
+	case p.Workload == nil:
+		g.add(true, "the results of Do, and most commands that are applied twice, because the default Workload only sets keys")
+	}
+	g.add(c.Linearizable > 0 && c.Linearizable < n, "the responses of %d runs, because checking them took over ten seconds", n-c.Linearizable)
+	g.add(c.Operations == 0, "your own operations, such as leadership transfers, because Process.Operate was never called; set it")
+}
+
+func (g *gaps) addMembers(c program.Coverage) {
+	g.add(c.Outages == 0 && c.Watched > 0, "that the others serve while a member is down, which needs three voters")
+	g.add(c.Outages == 0 && c.Watched == 0, "that the others serve while a member is down, which needs three members, and Server.Watch if Add or Operate is set")
+	g.add(c.Outages > 0 && c.LongOutages == 0, "an outage of over 400 election timeouts, which only two of any 20 consecutive seeds have")
+	g.add(c.Joins == 0, "members that join, because Process.Add is nil")
+	g.add(c.Joins > 0 && c.Watched > 0 && c.NewLeaders == 0,
+		"a leader that joined while a member was down, which needs an even seed, three voters, and an Add that makes a voter while one of them is down")
+	g.add(c.Removals == 0, "members that leave, which needs Process.Remove and three members")
+}
