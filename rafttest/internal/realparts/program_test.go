@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/dgraph-io/badger/v4"
 	"go.etcd.io/bbolt"
 
 	"github.com/raft/raft/internal/testing/tier"
@@ -33,6 +34,12 @@ func pebbleOnFS(s rafttest.Server) (Database, error) {
 // boltInDir saves the time of real syncs, which Program cannot test.
 func boltInDir(s rafttest.Server) (Database, error) {
 	return OpenBolt(s.Dir, &bbolt.Options{NoSync: true, NoGrowSync: true})
+}
+
+// badgerInDir has small tables and caches, because each restart allocates them. Its value log is a sparse file of 2 GiB.
+func badgerInDir(s rafttest.Server) (Database, error) {
+	return OpenBadger(badger.DefaultOptions(s.Dir).WithLogger(nil).
+		WithMemTableSize(1 << 20).WithValueThreshold(1 << 10).WithBlockCacheSize(1 << 20))
 }
 
 func (p parts) start(s rafttest.Server) (rafttest.Process, error) {
@@ -72,6 +79,7 @@ func TestProgram(t *testing.T) {
 		{"gRPC and bbolt", parts{plainGRPC, boltInDir}},
 		{"HTTP and Pebble", parts{NewHTTP, pebbleOnFS}},
 		{"gRPC and Pebble", parts{plainGRPC, pebbleOnFS}},
+		{"HTTP and Badger", parts{NewHTTP, badgerInDir}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			seeds := tier.Seeds(tier.Size(2, 20))
