@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/strictstore"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/storagetest"
 )
@@ -198,9 +199,9 @@ func (m conformingMemory) CreateSnapshot(i uint64, cs *raftpb.ConfState) error {
 }
 
 func TestMemoryStorageContract(t *testing.T) {
-	storagetest.Run(t, func(*testing.T) storagetest.Store {
-		return conformingMemory{raft.NewMemoryStorage()}
-	})
+	open := func(*testing.T) storagetest.Store { return conformingMemory{raft.NewMemoryStorage()} }
+	storagetest.Run(t, open)
+	strictstore.Run(t, open)
 }
 
 // filled returns a storage with a snapshot at index 2 and entries 3 to 6.

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/raft/raft/internal/testing/strictstore"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftpb"
@@ -55,5 +56,7 @@ func (s *store) FailAfter(n int) {
 func (s *store) Close() error { return s.log.Close() }
 
 func TestStorageContract(t *testing.T) {
-	storagetest.Run(t, func(t *testing.T) storagetest.Store { return openStore(t, memfs.New()) })
+	open := func(t *testing.T) storagetest.Store { return openStore(t, memfs.New()) }
+	storagetest.Run(t, open)
+	strictstore.Run(t, open)
 }

@@ -1,8 +1,10 @@
 package storagetest
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -16,6 +18,13 @@ type call interface {
 	invoke(Store) error
 	// record adds the call's effect to the trial's expectations.
 	record(*trial)
+}
+
+// write is a call of Save.
+type write struct {
+	snap    *raftpb.Snapshot
+	entries []*raftpb.Entry
+	hs      *raftpb.HardState
 }
 
 func (w write) invoke(s Store) error { return s.Save(w.snap, w.entries, w.hs) }
@@ -32,13 +41,38 @@ func (w write) String() string {
 	return fmt.Sprintf("Save(%s, %s, %s)", describeSnapshot(w.snap), describeEntries(w.entries), describeHardState(w.hs))
 }
 
-type createSnapshot struct{ index uint64 }
+// unsyncedWrite is a call of SaveUnsynced.
+type unsyncedWrite struct{ write }
 
-func (c createSnapshot) invoke(s Store) error { return s.CreateSnapshot(c.index, confAt(c.index)) }
+func (w unsyncedWrite) invoke(s Store) error {
+	return s.(PowerLoser).SaveUnsynced(w.snap, w.entries, w.hs)
+}
+
+func (w unsyncedWrite) String() string {
+	return "SaveUnsynced" + strings.TrimPrefix(w.write.String(), "Save")
+}
+
+type createSnapshot struct {
+	index uint64
+	conf  *raftpb.ConfState
+}
+
+func createSnapshotAt(index uint64) createSnapshot { return createSnapshot{index, confAt(index)} }
+
+// invoke accepts a refusal from a store that has made a snapshot at this index or later by itself.
+func (c createSnapshot) invoke(s Store) error {
+	err := s.CreateSnapshot(c.index, c.conf)
+	if errors.Is(err, raft.ErrSnapOutOfDate) || errors.Is(err, raft.ErrCompacted) {
+		if snap, _ := askSnapshot(s); indexOf(snap) >= c.index {
+			return nil
+		}
+	}
+	return err
+}
 
 func (c createSnapshot) record(tr *trial) {
-	meta := &raftpb.SnapshotMetadata{Index: c.index, Term: tr.saved.term(c.index), ConfState: confAt(c.index)}
-	tr.saved.created = append(tr.saved.created, meta)
+	meta := &raftpb.SnapshotMetadata{Index: c.index, Term: tr.saved.term(c.index), ConfState: c.conf}
+	tr.saved.given = append(slices.Clip(tr.saved.given), meta)
 	tr.snapIndex = c.index
 }
 
@@ -46,18 +80,20 @@ func (c createSnapshot) String() string { return fmt.Sprintf("CreateSnapshot(%d)
 
 type compact struct{ index uint64 }
 
-func (c compact) invoke(s Store) error { return s.Compact(c.index) }
+// invoke makes no call if the store has removed the entry by itself. It may still do so at any moment.
+func (c compact) invoke(s Store) error {
+	if first, err := s.FirstIndex(); err != nil || c.index < first {
+		return err
+	}
+	if err := s.Compact(c.index); !errors.Is(err, raft.ErrCompacted) {
+		return err
+	}
+	return nil
+}
 
 func (c compact) record(tr *trial) { tr.compacted = c.index }
 
 func (c compact) String() string { return fmt.Sprintf("Compact(%d)", c.index) }
-
-// confAt returns a different configuration for each index, with all fields set.
-func confAt(index uint64) *raftpb.ConfState {
-	cs := proto.CloneOf(joint)
-	cs.Voters = append(cs.Voters, 100+index)
-	return cs
-}
 
 // An action returns one kind of call. First it makes any calls that must precede that one.
 //
@@ -68,6 +104,7 @@ var actions = []action{
 	committedEntries,
 	entriesAlone,
 	replacingEntries,
+	replacingEntriesAlone,
 	termAndVote,
 	termAlone,
 	voteAlone,
@@ -99,6 +136,15 @@ func committedEntries(tr *trial) call {
 	return write{entries: run(tr.saved.last()+1, hs.Term, hs.Term, hs.Term), hs: hs}
 }
 
+// growLog commits enough entries for a store to fill several segments, or to exceed the number that it keeps.
+func growLog(tr *trial) {
+	for range 5 {
+		hs := tr.saved.nextTerm()
+		hs.Commit = tr.saved.last() + 9
+		tr.do(write{entries: batch(tr.saved.last()+1, hs.Term, 9, 400), hs: hs})
+	}
+}
+
 func entryOfNewTerm(tr *trial) call {
 	hs := tr.saved.nextTerm()
 	return write{entries: run(tr.saved.last()+1, hs.Term), hs: hs}
@@ -121,6 +167,13 @@ func replacingEntries(tr *trial) call {
 	hs := tr.saved.nextTerm()
 	hs.Commit += 2
 	return write{entries: run(hs.Commit, hs.Term, hs.Term), hs: hs}
+}
+
+// replacingEntriesAlone follows the vote for the new leader, so a store that cuts its file may lose that vote.
+func replacingEntriesAlone(tr *trial) call {
+	needUncommitted(tr)
+	tr.do(termAndVote(tr))
+	return write{entries: run(tr.saved.last()-1, tr.saved.hard.Term)}
 }
 
 func termAndVote(tr *trial) call {
@@ -188,10 +241,10 @@ func snapshotAndEntries(tr *trial) call {
 }
 
 func newSnapshot(tr *trial) call {
-	if tr.saved.hard.GetCommit() == tr.snapIndex {
+	if tr.saved.hard.GetCommit() <= tr.snapIndex {
 		tr.do(committedEntries(tr))
 	}
-	return createSnapshot{tr.saved.hard.GetCommit()}
+	return createSnapshotAt(tr.saved.hard.GetCommit())
 }
 
 func compactPrefix(tr *trial) call {

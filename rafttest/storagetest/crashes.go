@@ -2,87 +2,13 @@ package storagetest
 
 import (
 	"bytes"
-	"fmt"
-	"io"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
+	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/rule"
 )
-
-// subject is the implementation under test.
-type subject struct {
-	open func(testing.TB) Store
-	// crashes are the kinds that it supports, the harshest last.
-	crashes       []crashKind
-	interruptible bool
-	// keepsData is set if Snapshot returns the Data that Save got.
-	keepsData bool
-	// createdData has the Data that CreateSnapshot has produced in the current scenario, by index.
-	createdData map[uint64][]byte
-	// dirs are the paths that are known to be directories.
-	dirs map[string]bool
-}
-
-func newSubject(t testing.TB, open func(testing.TB) Store) *subject {
-	sub := &subject{open: open, createdData: map[uint64][]byte{}, dirs: map[string]bool{}}
-	s := open(t)
-	for _, kind := range []crashKind{kill, powerFailure} {
-		if _, crash := kind.method(s); crash != nil {
-			sub.crashes = append(sub.crashes, kind)
-		}
-	}
-	_, sub.interruptible = s.(Interrupter)
-	closeStore(t, s)
-	sub.keepsData = len(sub.crashes) > 0 && sub.returnsData(t, smallData)
-	return sub
-}
-
-func (sub *subject) harshest() crashKind { return sub.crashes[len(sub.crashes)-1] }
-
-// try runs f with a new store.
-func (sub *subject) try(t testing.TB, f func(*trial)) {
-	tr := &trial{subject: sub, t: t, store: sub.open(t), lost: rule.KeepAcknowledged}
-	defer func() { closeStore(t, tr.store) }()
-	f(tr)
-}
-
-// The sizes of snapshot data, in bytes.
-const (
-	smallData = 100
-	largeData = 1<<20 + 1
-)
-
-func snapshotData(index uint64, size int) []byte {
-	part := fmt.Appendf(nil, "state at %d\n\x00\xff", index)
-	return bytes.Repeat(part, size/len(part)+1)[:size]
-}
-
-// returnsData reports whether Snapshot returns the Data that Save got. A correct store may instead
-// keep them elsewhere, or refuse data that its state machine cannot parse.
-func (sub *subject) returnsData(t testing.TB, size int) bool {
-	s := sub.open(t)
-	snap := snapshot(5, 1)
-	snap.Data = snapshotData(5, size)
-	var refused error
-	panicked := catch(func() error {
-		refused = s.Save(snap, nil, hardState(1, 5))
-		return nil
-	})
-	if panicked != nil {
-		return false // the store may still hold its mutex, so Close could hang
-	}
-	if refused != nil {
-		if c, ok := s.(io.Closer); ok {
-			_ = c.Close() // it may repeat the error
-		}
-		return false
-	}
-	defer closeStore(t, s)
-	got, err := s.Snapshot()
-	return err == nil && bytes.Equal(got.GetData(), snapshotData(5, size))
-}
 
 // A crashTest needs a store that supports its kind of crash. A Reopener supports kill.
 type crashTest struct {
@@ -95,26 +21,16 @@ type crashTest struct {
 var crashTests = []crashTest{
 	{"a crash after each kind of call", kill, (*subject).testAfterCalls},
 	{"a power failure after each kind of call", powerFailure, (*subject).testAfterCalls},
+	{"a power failure after a restart", powerFailure, (*subject).testSyncAtStart},
 	{"a snapshot keeps its data", kill, (*subject).testSnapshotData},
 	{"a crash after an overwrite at each index", kill, (*subject).testOverwriteAtEachIndex},
+	{"a crash after an overwrite deep in the log", kill, (*subject).testDeepOverwrite},
+	{"a crash after a snapshot of an overwritten log", kill, (*subject).testOverwrittenTail},
 	{"a long log", kill, (*subject).testLongLog},
 	{"a crash at each step of a call", kill, (*subject).testInsideCalls},
 	{"a power failure at each step of a call", powerFailure, (*subject).testInsideCalls},
 	{"an overwrite of a long suffix", kill, (*subject).testLongOverwrite},
 	{"random calls and crashes", kill, (*subject).testRandom},
-}
-
-func testCrashes(t *testing.T, open func(*testing.T) Store) {
-	sub := newSubject(t, func(t testing.TB) Store { return open(t.(*testing.T)) })
-	for _, c := range crashTests {
-		failed := t.Failed()
-		t.Run(c.name, func(t *testing.T) {
-			if failed {
-				t.Skip(earlierFailure)
-			}
-			sub.run(t, c)
-		})
-	}
 }
 
 func (sub *subject) run(t testing.TB, c crashTest) {
@@ -147,11 +63,24 @@ func scenarios() []action {
 			})
 		}
 	}
+	// Some stores remove entries only from a long log: with the snapshot, in Compact, or in a later Save.
+	for _, last := range []action{newSnapshot, compactAll, entriesAfterCompaction} {
+		all = append(all, func(tr *trial) call {
+			growLog(tr)
+			return last(tr)
+		})
+	}
 	return all
+}
+
+func entriesAfterCompaction(tr *trial) call {
+	tr.do(compactPrefix(tr))
+	return committedEntries(tr)
 }
 
 func (sub *subject) testAfterCalls(t testing.TB, kind crashKind) {
 	for _, scenario := range scenarios() {
+		clear(sub.createdData)
 		sub.try(t, func(tr *trial) {
 			tr.do(scenario(tr))
 			tr.crash(kind)
@@ -159,6 +88,24 @@ func (sub *subject) testAfterCalls(t testing.TB, kind crashKind) {
 				tr.do(entryOfNewTerm(tr))
 				tr.crash(kind)
 			}
+		})
+	}
+}
+
+// testSyncAtStart ends the process between a write and its sync. Whatever the store then returns must be durable.
+func (sub *subject) testSyncAtStart(t testing.TB, _ crashKind) {
+	for _, w := range []write{
+		appending(run(4, 1, 1), 1),
+		appending(run(2, 2), 1),
+		{hs: &raftpb.HardState{Term: 5, Vote: 3, Commit: 1, Incarnation: 2, CatchUp: 9}},
+		{snap: snapshot(9, 2), entries: run(10, 2), hs: hardState(2, 9)},
+	} {
+		sub.try(t, func(tr *trial) {
+			tr.do(appending(run(1, 1, 1, 1), 1))
+			tr.invoke(unsyncedWrite{w})
+			tr.recoverTorn(w, restart)
+			tr.lost = rule.SyncAtStart
+			tr.crash(powerFailure)
 		})
 	}
 }

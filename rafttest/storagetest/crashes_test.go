@@ -29,7 +29,7 @@ func (r skipRecorder) Skip(args ...any) {
 
 // runCrashTests returns the first failure, and the skips before it.
 func runCrashTests(t *testing.T, open func() Store) (failure string, skips []string) {
-	sub := newSubject(t, func(testing.TB) Store { return open() })
+	sub := testSubject(t, open)
 	for _, c := range crashTests {
 		failure = simtest.FailureOf(t, func(t testing.TB) { sub.run(skipRecorder{t, &skips}, c) })
 		if failure != "" {
@@ -79,15 +79,9 @@ func TestCorrectTwinPasses(t *testing.T) {
 
 func TestMissingInterfacesAreNamed(t *testing.T) {
 	_, skips := runCrashTests(t, func() Store { return newSound() })
-	require.Equal(t, []string{noPowerLoser, noInterrupter, noPowerLoser}, skips)
+	require.Equal(t, []string{noPowerLoser, noPowerLoser, noInterrupter, noPowerLoser}, skips)
 	_, skips = runCrashTests(t, func() Store { return struct{ Store }{newSound()} })
 	require.Contains(t, skips, noReopener)
-}
-
-func TestCaseFailureNamesRuleAndFix(t *testing.T) {
-	failure := simtest.FailureOf(t, func(t testing.TB) { testReplace(ruled{t, rule.ReadBack}, keepsSuffix{newSound()}) })
-	require.Contains(t, failure, "rule ReadBack: ")
-	require.Contains(t, failure, rule.Fixes[rule.ReadBack])
 }
 
 func TestFailedSyncIsRuledOutOnlyByTheError(t *testing.T) {
@@ -134,20 +128,5 @@ func TestTornReplacement(t *testing.T) {
 	} {
 		_, finding := before.afterTorn(w, state{entryLog: entryLog{log: run(1, c.terms...)}, hard: c.hard})
 		require.Equal(t, c.safe, finding == nil, "%s: %v", c.name, finding)
-	}
-}
-
-func TestCaseFailureNamesCallAndValues(t *testing.T) {
-	for _, c := range []struct {
-		run   func(tester, Store)
-		store Store
-		want  string
-	}{
-		{testGap, acceptsGap{newSound()}, "Save must refuse entries with the indexes [4]: the log ends at 2"},
-		{testReplace, keepsSuffix{newSound()}, "LastIndex() returns 6, want 4"},
-		{testAtLeastOne, returnsNone{newSound()}, "Entries(1, 4, 0): want entries 1-1 of terms [1], got no entries"},
-		{testCompactRefused, compactsNothing{newSound()}, "Compact(0)"},
-	} {
-		require.Contains(t, simtest.FailureOf(t, func(t testing.TB) { c.run(t, c.store) }), c.want)
 	}
 }

@@ -2,181 +2,166 @@ package storagetest
 
 import (
 	"math"
+	"math/rand/v2"
+	"testing"
 
-	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/raftpb"
-	"github.com/raft/raft/rafttest/internal/rule"
 )
 
-// testModel makes random writes that raft could make, and compares the store with a model of its
-// content.
-func testModel(rt *rapid.T, s Store) {
-	m := &model{store: s, hard: &raftpb.HardState{}}
-	defer func() { closeStore(rt, m.store) }()
-	actions := map[string]func(*rapid.T){
-		"":                m.check,
-		"append":          m.append,
-		"commit":          m.commit,
-		"vote":            m.vote,
-		"create snapshot": m.createSnapshot,
-		"compact":         m.compact,
-		"install":         m.install,
-	}
-	if _, ok := s.(Reopener); ok {
-		actions["reopen"] = m.reopen
-	}
-	rt.Repeat(actions)
+// testModel makes random calls that a member could make. If one fails, rapid searches for the shortest sequence.
+func (sub *subject) testModel(t testing.TB) {
+	rapid.Check(t, func(rt *rapid.T) {
+		clear(sub.createdData)
+		sub.tryOn(rt, sub.open(t), func(tr *trial) {
+			m := model{tr}
+			actions := map[string]func(*rapid.T){
+				"":                m.readRange,
+				"append":          m.append,
+				"commit":          m.commit,
+				"vote":            m.vote,
+				"create snapshot": m.createSnapshot,
+				"compact":         m.compact,
+				"install":         m.install,
+			}
+			if len(sub.crashes) > 0 {
+				actions["reopen"] = m.reopen
+			}
+			rt.Repeat(actions)
+		})
+	})
 }
 
-// model is the expected content of the store.
-type model struct {
-	store Store
-
-	entryLog
-	hard *raftpb.HardState
-	snap *raftpb.SnapshotMetadata // nil before the first snapshot
-}
+// model draws the calls of a trial.
+type model struct{ *trial }
 
 func index(rt *rapid.T, name string, low, high uint64) uint64 {
 	return rapid.Uint64Range(low, high).Draw(rt, name)
 }
 
-// entries draws some entries. Their terms are in [low, high], and never decrease.
-func entries(rt *rapid.T, first, low, high uint64, atLeast int) []*raftpb.Entry {
+// drawEntries draws some entries. Their terms are in [low, high], and never decrease.
+func drawEntries(rt *rapid.T, first, low, high uint64, atLeast int) []*raftpb.Entry {
 	var entries []*raftpb.Entry
 	for i := range rapid.IntRange(atLeast, 5).Draw(rt, "count") {
-		term := index(rt, "entry term", low, high)
-		low = term
-		entries = append(entries, &raftpb.Entry{
-			Index: first + uint64(i),
-			Term:  term,
-			Type:  rapid.SampledFrom([]raftpb.EntryType{raftpb.EntryNormal, raftpb.EntryConfChangeV2}).Draw(rt, "type"),
-			Data:  rapid.SliceOfN(rapid.Byte(), 0, 40).Draw(rt, "data"),
-		})
+		low = index(rt, "entry term", low, high)
+		entries = append(entries, randomEntry(first+uint64(i), low))
 	}
 	return entries
 }
 
-func (m *model) append(rt *rapid.T) {
-	from := index(rt, "from", max(m.hard.GetCommit(), m.start)+1, m.last()+1)
-	hard := proto.CloneOf(m.hard)
+// randomEntry returns the same entry for the same index and term, because a store may rely on that (Log Matching, §5.3).
+func randomEntry(index, term uint64) *raftpb.Entry {
+	rng := rand.New(rand.NewPCG(index, term))
+	data := make([]byte, max(0, rng.IntN(48)-8))
+	for i := range data {
+		data[i] = byte(rng.Uint32())
+	}
+	if rng.IntN(4) == 0 {
+		return confChange(index, term, data)
+	}
+	return &raftpb.Entry{Index: index, Term: term, Data: data}
+}
+
+// hard returns a copy of the hard state. Its term is higher if a new leader is drawn, or if there was none.
+func (m model) hard(rt *rapid.T) *raftpb.HardState {
+	hard := &raftpb.HardState{}
+	if m.saved.hard != nil {
+		hard = proto.CloneOf(m.saved.hard)
+	}
 	if rapid.Bool().Draw(rt, "new leader") || hard.Term == 0 {
-		hard.Term = hard.Term + 1
+		hard.Term++
 		hard.Vote = raft.None
 	}
-	entries := entries(rt, from, max(m.term(from-1), 1), hard.Term, 1)
-	mustSave(ruled{rt, rule.ReadBack}, m.store, nil, entries, hard)
-	m.log = append(m.log[:from-m.start-1:from-m.start-1], entries...)
-	m.hard = hard
+	return hard
 }
 
-func (m *model) commit(rt *rapid.T) {
-	hard := proto.CloneOf(m.hard)
-	hard.Commit = index(rt, "commit", hard.Commit, m.last())
-	m.saveHard(rt, hard)
+// conflicts reports whether the log lacks the entry with this index and term.
+func (m model) conflicts(index, term uint64) bool {
+	return index > m.saved.last() || m.saved.term(index) != term
 }
 
-func (m *model) vote(rt *rapid.T) {
-	m.saveHard(rt, &raftpb.HardState{
-		Term:        m.hard.GetTerm() + index(rt, "terms", 1, 3),
+func (m model) append(rt *rapid.T) {
+	hard := m.hard(rt)
+	from := index(rt, "from", hard.Commit+1, m.saved.last()+1)
+	entries := drawEntries(rt, from, max(m.saved.term(from-1), 1), hard.Term, 1)
+	if !m.conflicts(from, entries[0].Term) {
+		rt.Skip("the log has that entry")
+	}
+	m.do(write{entries: entries, hs: hard})
+}
+
+func (m model) commit(rt *rapid.T) {
+	hard := m.hard(rt)
+	hard.Commit = index(rt, "commit", hard.Commit, m.saved.last())
+	m.do(write{hs: hard})
+}
+
+func (m model) vote(rt *rapid.T) {
+	old := m.saved.hard
+	m.do(write{hs: &raftpb.HardState{
+		Term:        old.GetTerm() + index(rt, "terms", 1, 3),
 		Vote:        index(rt, "vote", 0, 5),
-		Commit:      m.hard.GetCommit(),
-		Incarnation: index(rt, "incarnation", 0, 5),
-		CatchUp:     index(rt, "catch-up", 0, 5),
-	})
+		Commit:      old.GetCommit(),
+		Incarnation: old.GetIncarnation() + index(rt, "restarts", 0, 1),
+		CatchUp:     rapid.SampledFrom([]uint64{0, old.GetCommit() + 5}).Draw(rt, "catch-up"),
+	}})
 }
 
-func (m *model) saveHard(rt *rapid.T, hard *raftpb.HardState) {
-	mustSave(ruled{rt, rule.ReadBack}, m.store, nil, nil, hard)
-	m.hard = hard
+func drawConf(rt *rapid.T, index uint64) *raftpb.ConfState {
+	if rapid.Bool().Draw(rt, "joint") {
+		return confAt(index)
+	}
+	return &raftpb.ConfState{Voters: []uint64{100 + index}}
 }
 
-func (m *model) createSnapshot(rt *rapid.T) {
-	low := max(m.snap.GetIndex(), m.start) + 1
-	if low > m.hard.GetCommit() {
+func (m model) createSnapshot(rt *rapid.T) {
+	if m.snapIndex >= m.saved.hard.GetCommit() {
 		rt.Skip("nothing to apply")
 	}
-	i := index(rt, "index", low, m.hard.GetCommit())
-	cs := &raftpb.ConfState{Voters: []uint64{1, index(rt, "voter", 2, 9)}}
-	mustCreateSnapshot(ruled{rt, rule.ReadBack}, m.store, i, cs)
-	m.snap = &raftpb.SnapshotMetadata{Index: i, Term: m.term(i), ConfState: cs}
+	i := index(rt, "index", m.snapIndex+1, m.saved.hard.Commit)
+	m.do(createSnapshot{i, drawConf(rt, i)})
 }
 
-func (m *model) compact(rt *rapid.T) {
-	if m.start >= m.snap.GetIndex() {
+func (m model) compact(rt *rapid.T) {
+	if m.compacted >= m.snapIndex {
 		rt.Skip("nothing to compact")
 	}
-	i := index(rt, "index", m.start+1, m.snap.GetIndex())
-	mustCompact(ruled{rt, rule.ReadBack}, m.store, i)
-	m.startTerm = m.term(i)
-	m.log = m.log[i-m.start:]
-	m.start = i
+	m.do(compact{index(rt, "index", m.compacted+1, m.snapIndex)})
 }
 
-func (m *model) install(rt *rapid.T) {
-	snap := &raftpb.SnapshotMetadata{
-		Index:     m.hard.GetCommit() + index(rt, "ahead", 1, 6),
-		Term:      max(m.hard.GetTerm(), 1) + index(rt, "terms", 0, 2),
-		ConfState: &raftpb.ConfState{Voters: []uint64{index(rt, "voter", 1, 9)}},
+func (m model) install(rt *rapid.T) {
+	hard := m.hard(rt)
+	term := index(rt, "snapshot term", max(m.saved.term(hard.Commit), 1), hard.Term)
+	hard.Commit += index(rt, "ahead", 1, 6)
+	if !m.conflicts(hard.Commit, term) {
+		rt.Skip("the log has the snapshot's last entry")
 	}
-	hard := proto.CloneOf(m.hard)
-	hard.Term = snap.Term
-	if snap.Term != m.hard.GetTerm() {
-		hard.Vote = raft.None
-	}
-	hard.Commit = snap.Index
-	entries := entries(rt, snap.Index+1, snap.Term, snap.Term, 0)
-	mustSave(ruled{rt, rule.ReadBack}, m.store, &raftpb.Snapshot{Metadata: snap}, entries, hard)
-	m.start = snap.Index
-	m.startTerm = snap.Term
-	m.log = entries
-	m.hard, m.snap = hard, snap
+	snap := snapshot(hard.Commit, term)
+	snap.Metadata.ConfState = drawConf(rt, hard.Commit)
+	m.do(write{snap: snap, entries: drawEntries(rt, hard.Commit+1, term, hard.Term, 0), hs: hard})
 }
 
-// reopen crashes the store and opens it again. It calls Save first, because a crash may lose the
-// effects of CreateSnapshot and Compact until the next Save.
-func (m *model) reopen(rt *rapid.T) {
-	if m.hard.GetTerm() == 0 || rapid.Bool().Draw(rt, "save a hard state") {
+// reopen crashes the store. It saves a vote or entries first, because a store may postpone a lone commit index.
+func (m model) reopen(rt *rapid.T) {
+	last := m.saved.last()
+	if m.saved.hard == nil || rapid.Bool().Draw(rt, "save a hard state") {
 		m.vote(rt)
 	} else {
-		next := entries(rt, m.last()+1, max(m.term(m.last()), 1), m.hard.GetTerm(), 1)
-		mustSave(ruled{rt, rule.ReadBack}, m.store, nil, next, nil)
-		m.log = append(m.log[:len(m.log):len(m.log)], next...)
+		m.do(write{entries: drawEntries(rt, last+1, max(m.saved.term(last), 1), m.saved.hard.Term, 1)})
 	}
-	s, err := m.store.(Reopener).Reopen()
-	require.NoError(ruled{rt, rule.KeepAcknowledged}, err, "Reopen()")
-	m.store = s
-	m.compare(ruled{rt, rule.KeepAcknowledged})
+	m.crashIfSupported()
 }
 
-func (m *model) compare(t tester) {
-	requireLog(t, m.store, m.start, m.startTerm, m.log)
-	requireHardState(t, m.store, m.hard)
-	requireConfState(t, m.store, m.snap.GetConfState())
-	if m.snap == nil {
-		_, err := m.store.Snapshot()
-		require.ErrorIs(t, err, raft.ErrSnapshotTemporarilyUnavailable, "Snapshot() of a store without one")
-	} else {
-		requireSnapshot(t, m.store, m.snap)
-	}
-}
-
-func (m *model) check(rt *rapid.T) {
-	t := ruled{rt, rule.ReadBack}
-	m.compare(t)
-	if len(m.log) == 0 {
+func (m model) readRange(rt *rapid.T) {
+	first := max(m.openedAt, m.saved.start) + 1
+	if first > m.saved.last() {
 		return
 	}
-	lo := index(rt, "lo", m.start+1, m.last())
-	hi := index(rt, "hi", lo+1, m.last()+1)
+	lo := index(rt, "lo", first, m.saved.last())
+	hi := index(rt, "hi", lo+1, m.saved.last()+1)
 	limit := rapid.OneOf(rapid.Uint64Range(0, 200), rapid.Just(uint64(math.MaxUint64))).Draw(rt, "limit")
-	want := m.log[lo-m.start-1 : hi-m.start-1]
-	for len(want) > 1 && uint64(raftpb.EntriesSize(want)) > limit {
-		want = want[:len(want)-1]
-	}
-	requireEntries(t, m.store, lo, hi, limit, want)
+	m.entries(span{lo, hi, limit})
 }

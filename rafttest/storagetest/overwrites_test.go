@@ -20,7 +20,7 @@ type cached struct {
 }
 
 func (s cached) Save(snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *raftpb.HardState) error {
-	if s.alwaysEvicts || s.fits(entries) {
+	if len(entries) > 0 && (s.alwaysEvicts || s.fits(entries)) {
 		maps.DeleteFunc(s.terms, func(index, _ uint64) bool { return index >= entries[0].Index })
 	}
 	if s.fits(entries) {
@@ -44,8 +44,10 @@ func TestStaleCacheFails(t *testing.T) {
 		"bytes":   func(entries []*raftpb.Entry) bool { return raftpb.EntriesSize(entries) <= 4<<20 },
 	} {
 		for _, evicts := range []bool{false, true} {
-			s := cached{sound: newSound(), terms: map[uint64]uint64{}, fits: fits, alwaysEvicts: evicts}
-			require.Equal(t, !evicts, fails(t, func(t testing.TB) { testLargeOverwrite(t, s) }), limit)
+			open := func() Store {
+				return cached{sound: newSound(), terms: map[uint64]uint64{}, fits: fits, alwaysEvicts: evicts}
+			}
+			require.Equal(t, evicts, caseFailure(t, open, testLargeOverwrite) == "", limit)
 		}
 	}
 }
@@ -87,8 +89,49 @@ func TestOverwriteBugGetsItsAdvice(t *testing.T) {
 		{refusesTornTail, (*subject).testInsideCalls, "Fix: Cut off a torn last write"},
 	} {
 		t.Run(string(c.bug), func(t *testing.T) {
-			sub := newSubject(t, func(testing.TB) Store { return newJournal(c.bug) })
+			sub := testSubject(t, func() Store { return newJournal(c.bug) })
 			require.Contains(t, simtest.FailureOf(t, func(t testing.TB) { c.run(sub, t, kill) }), c.want)
 		})
 	}
+}
+
+// replayer is a store that keeps a list of its Saves, and replays them behind its snapshot when it is opened.
+type replayer struct {
+	sound
+	writes []write
+	// forgetsCuts ignores the entries up to the snapshot, although they may have replaced later ones.
+	forgetsCuts bool
+}
+
+func (s *replayer) Save(snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *raftpb.HardState) error {
+	if snap != nil {
+		s.writes = nil
+	}
+	s.writes = append(s.writes, write{entries: entries})
+	return s.sound.Save(snap, entries, hs)
+}
+
+func (s *replayer) Reopen() (Store, error) {
+	hs, _, _ := s.InitialState()
+	snap, _ := askSnapshot(s)
+	var log []*raftpb.Entry
+	for _, w := range s.writes {
+		for _, e := range w.entries {
+			if e.Index > indexOf(snap) {
+				log = append(log[:e.Index-indexOf(snap)-1], e)
+			} else if !s.forgetsCuts {
+				log = nil
+			}
+		}
+	}
+	s.sound = newSound()
+	return s, s.sound.Save(snap, log, hs)
+}
+
+func TestOverwrittenTailMustNotComeBack(t *testing.T) {
+	failure, _ := runCrashTests(t, func() Store { return &replayer{sound: newSound(), forgetsCuts: true} })
+	require.Contains(t, failure, "rule ReadBack: the log ends at 12, but the saved log ends at 9")
+	require.Contains(t, failure, "A record that a snapshot covers may have replaced later entries")
+	failure, _ = runCrashTests(t, func() Store { return &replayer{sound: newSound()} })
+	require.Empty(t, failure)
 }

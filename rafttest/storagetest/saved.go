@@ -1,8 +1,6 @@
 package storagetest
 
 import (
-	"bytes"
-	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -17,9 +15,8 @@ import (
 // does no harm, as long as the remaining snapshot and log fit together.
 type saved struct {
 	entryLog
-	hard     *raftpb.HardState
-	received *raftpb.Snapshot           // the last one passed to Save, or nil
-	created  []*raftpb.SnapshotMetadata // by CreateSnapshot, since then
+	hard *raftpb.HardState
+	snapshots
 }
 
 func breach(r rule.Rule, format string, args ...any) *rule.Finding {
@@ -30,9 +27,9 @@ func breach(r rule.Rule, format string, args ...any) *rule.Finding {
 func (s saved) with(w write) saved {
 	if meta := w.snap.GetMetadata(); meta != nil {
 		s.entryLog = entryLog{start: meta.Index, startTerm: meta.Term}
-		s.received = w.snap
-		s.created = nil
+		s.snapshots = snapshots{received: w.snap, given: []*raftpb.SnapshotMetadata{meta}}
 	}
+	s.durable = len(s.given)
 	if len(w.entries) > 0 {
 		s.log = append(s.upTo(w.entries[0].Index-1).log, w.entries...)
 	}
@@ -62,41 +59,6 @@ func (s saved) check(got state, lost rule.Rule) *rule.Finding {
 	return s.checkSnapshot(got, lost)
 }
 
-func (s saved) checkSnapshot(got state, lost rule.Rule) *rule.Finding {
-	index := got.snapIndex()
-	want := s.snapshotAt(index)
-	switch {
-	case index < s.start:
-		return breach(lost, "the snapshot at %d has replaced the log, but is lost", s.start)
-	case index < got.start:
-		return breach(rule.CompactBehindSnapshot, "entries %d-%d are neither in the log nor in the snapshot", index+1, got.start)
-	case index > 0 && want == nil:
-		return breach(lost, "the snapshot at %d does not belong to this log", index)
-	case !equalOrEmpty(want, got.snap.GetMetadata()):
-		return breach(rule.SnapshotMatchesIndex, "the snapshot has {%v}, but was saved with {%v}", got.snap.GetMetadata(), want)
-	}
-	data := s.received.GetData()
-	if index == s.start && len(data) > 0 && !bytes.Equal(data, got.snap.GetData()) {
-		return breach(lost, "the snapshot at %d has the Data %s, but was saved with %s", index, briefData(got.snap.GetData()), briefData(data))
-	}
-	return nil
-}
-
-// snapshotAt returns the snapshot with this index, or nil.
-func (s saved) snapshotAt(index uint64) *raftpb.SnapshotMetadata {
-	if index == s.start {
-		return s.received.GetMetadata()
-	}
-	for _, meta := range s.created {
-		if meta.Index == index {
-			return meta
-		}
-	}
-	return nil
-}
-
-func briefData(data []byte) string { return fmt.Sprintf("%.30q (%d bytes)", data, len(data)) }
-
 // afterTorn returns the data that count as saved after a crash inside Save(w) has left got.
 //
 // Suppose that the log has entries 1-6, and w replaces them from 5 on. The crash may leave 1-4 with
@@ -121,7 +83,7 @@ func (s saved) afterTorn(w write, got state) (saved, *rule.Finding) {
 			"keep old data until its replacement is durable", got.last(), s.last())
 	case got.within(left.entryLog) != nil:
 		return s, breach(rule.WriteOrder, "the log is neither the old one nor a prefix of the new one: %v", got.within(next.entryLog))
-	case w.snap != nil && got.snapIndex() == next.start && got.start != next.start:
+	case w.snap != nil && got.snapIndex() == next.start && got.start < next.start:
 		return s, breach(rule.WriteOrder, "the snapshot at %d is stored, but the old log remains: finish replacing it when you open the store", next.start)
 	case commit > got.last():
 		return s, breach(rule.WriteOrder, "the commit index is %d, but the log ends at %d", commit, got.last())

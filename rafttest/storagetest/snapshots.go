@@ -1,143 +1,150 @@
 package storagetest
 
 import (
-	"github.com/stretchr/testify/require"
+	"bytes"
+	"slices"
 
-	"github.com/raft/raft"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/raft/raft/raftpb"
+	"github.com/raft/raft/rafttest/internal/rule"
 )
 
-// joint is a configuration with every field set.
-var joint = &raftpb.ConfState{
-	Voters:         []uint64{1, 2, 9},
-	Learners:       []uint64{4, 1 << 40},
-	VotersOutgoing: []uint64{1, 3},
-	LearnersNext:   []uint64{3},
-	AutoLeave:      true,
+// snapshots is the part of the saved data that decides which snapshots and configurations a store may return.
+//
+// The core accepts a snapshot at any committed index that leaves no gap before the log. So a store may
+// return an older or a newer one than it was asked for. The tests change the configuration only with
+// a snapshot, so the configuration at any index is that of the last given snapshot up to there.
+type snapshots struct {
+	received *raftpb.Snapshot // the last one passed to Save, or nil
+	// given has the received snapshot and those of later calls of CreateSnapshot, in order.
+	given []*raftpb.SnapshotMetadata
+	// durable counts the given snapshots that a Save has followed.
+	durable int
+	// valid has snapshots that remain correct whatever is given later. A store that runs ahead may make
+	// one at index 5, before CreateSnapshot(3) tells it of another configuration.
+	valid []*raftpb.SnapshotMetadata
 }
 
-func testConfState(t tester, s Store) {
-	saveLog(t, s, run(1, 1, 1, 1), 3)
-	for i, cs := range []*raftpb.ConfState{{Voters: []uint64{1}}, joint} {
-		mustCreateSnapshot(t, s, uint64(i+1), cs)
-		requireConfState(t, s, cs)
+// lastGiven returns nil if there is none.
+func (s snapshots) lastGiven() *raftpb.SnapshotMetadata {
+	if len(s.given) == 0 {
+		return nil
 	}
-	snap := snapshot(9, 1)
-	mustSave(t, s, snap, nil, hardState(1, 9))
-	requireConfState(t, s, snap.Metadata.ConfState)
+	return s.given[len(s.given)-1]
 }
 
-func testCreateSnapshot(t tester, s Store) {
-	log := run(1, 1, 1, 2, 2, 3)
-	saveLog(t, s, log, 5)
-	for _, i := range []uint64{1, 3, 5} {
-		mustCreateSnapshot(t, s, i, joint)
-		requireSnapshot(t, s, &raftpb.SnapshotMetadata{Index: i, Term: log[i-1].Term, ConfState: joint})
+func (s snapshots) confAt(index uint64) *raftpb.ConfState {
+	for _, meta := range slices.Backward(s.given) {
+		if meta.Index <= index {
+			return meta.ConfState
+		}
 	}
-	requireLog(t, s, 0, 0, log)
+	return nil
 }
 
-func testCompact(t tester, s Store) {
-	log := run(1, 1, 1, 2, 2, 3)
-	saveLog(t, s, log, 5)
-	mustCreateSnapshot(t, s, 5, joint)
-	for _, i := range []uint64{1, 3, 4} {
-		mustCompact(t, s, i)
-		requireLog(t, s, i, log[i-1].Term, log[i:])
+func (s snapshots) isValid(got *raftpb.SnapshotMetadata) bool {
+	return slices.ContainsFunc(s.valid, func(meta *raftpb.SnapshotMetadata) bool { return sameSnapshot(meta, got) })
+}
+
+func sameSnapshot(a, b *raftpb.SnapshotMetadata) bool {
+	return a.GetIndex() == b.GetIndex() && a.GetTerm() == b.GetTerm() && sameConf(a.GetConfState(), b.GetConfState())
+}
+
+// accept remembers the snapshot of a state that has passed the checks.
+func (s *snapshots) accept(got state) {
+	if meta := got.snap.GetMetadata(); meta != nil && !s.isValid(meta) {
+		s.valid = append(slices.Clip(s.valid), proto.CloneOf(meta))
 	}
-	saveLog(t, s, run(6, 3), 5)
-	requireLog(t, s, 4, 2, append(log[4:], run(6, 3)...))
-	mustCompact(t, s, 5)
-	requireLog(t, s, 5, 3, run(6, 3))
-	requireSnapshot(t, s, &raftpb.SnapshotMetadata{Index: 5, Term: 3, ConfState: joint})
 }
 
-func testCompactRefused(t tester, s Store) {
-	log := run(1, 1, 1, 2, 2, 3)
-	saveLog(t, s, log, 5)
-	mustCreateSnapshot(t, s, 5, joint)
-	mustCompact(t, s, 3)
-	for _, i := range []uint64{0, 1, 3} {
-		require.ErrorIs(t, s.Compact(i), raft.ErrCompacted, "Compact(%d)", i)
+// forgetUndone drops the calls of CreateSnapshot that a crash has undone. If the store runs ahead, the
+// index of its snapshot does not show that, but its configuration does.
+func (s *snapshots) forgetUndone(got state, runsAhead bool) {
+	for len(s.given) > 0 {
+		last := s.lastGiven()
+		mayBeUndone := got.snapIndex() < last.Index || runsAhead && len(s.given) > s.durable
+		if !mayBeUndone || last == s.received.GetMetadata() || sameConf(got.conf, last.ConfState) {
+			break
+		}
+		s.valid = append(slices.Clip(s.valid), last)
+		s.given = s.given[:len(s.given)-1]
 	}
-	require.Error(t, s.Compact(6), "Compact(6) must fail: the log ends at 5")
-	requireLog(t, s, 3, 2, log[3:])
+	s.durable = len(s.given)
 }
 
-// A snapshot replaces the whole log. Even the entries after the snapshot's index are removed,
-// because they may contradict the snapshot.
-func testSnapshotDiscardsLog(t tester, s Store) {
-	saveLog(t, s, run(1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1), 2)
-	snap := snapshot(5, 2)
-	mustSave(t, s, snap, nil, hardState(2, 5))
-	requireLog(t, s, 5, 2, nil)
-	requireSnapshot(t, s, snap.Metadata)
-	saveLog(t, s, run(6, 2, 3), 5)
-	requireLog(t, s, 5, 2, run(6, 2, 3))
-}
-
-func testSnapshotBeyond(t tester, s Store) {
-	saveLog(t, s, run(1, 1, 1), 0)
-	mustSave(t, s, snapshot(1000, 7), nil, hardState(7, 1000))
-	requireLog(t, s, 1000, 7, nil)
-	requireGapRefused(t, s, run(1002, 7), hardState(7, 1000))
-	saveLog(t, s, run(1001, 7), 1000)
-	requireLog(t, s, 1000, 7, run(1001, 7))
-	mustSave(t, s, snapshot(2000, 8), nil, hardState(8, 2000))
-	requireLog(t, s, 2000, 8, nil)
-}
-
-func testSnapshotWithEntries(t tester, s Store) {
-	saveLog(t, s, run(1, 1, 1, 1, 1, 1, 1, 1, 1), 1)
-	hs := &raftpb.HardState{Term: 3, Vote: 2, Commit: 6, Incarnation: 4}
-	mustSave(t, s, snapshot(5, 2), run(6, 2, 3), hs)
-	requireLog(t, s, 5, 2, run(6, 2, 3))
-	requireHardState(t, s, hs)
-	requireSnapshot(t, s, snapshot(5, 2).Metadata)
-}
-
-func testSnapshotOutOfDate(t tester, s Store) {
-	snap := snapshot(5, 2)
-	mustSave(t, s, snap, run(6, 2), hardState(2, 5))
-	for _, index := range []uint64{1, 4, 5} {
-		err := s.Save(snapshot(index, 2), nil, hardState(2, 5))
-		require.ErrorIs(t, err, raft.ErrSnapOutOfDate, "Save of a snapshot at %d, after one at 5", index)
+// checkSnapshot requires a correct snapshot that covers the entries before the log.
+func (s saved) checkSnapshot(got state, lost rule.Rule) *rule.Finding {
+	const waited = "Run waits up to %v for the first snapshot that is late"
+	index := got.snapIndex()
+	switch {
+	case !got.asked:
+		return nil
+	case index < s.start:
+		return breach(lost, "the snapshot at %d has replaced the log, but is lost ("+waited+")", s.start, longPatience)
+	case index < got.start:
+		return breach(rule.CompactBehindSnapshot, "entries %d-%d are neither in the log nor in the snapshot ("+waited+")",
+			index+1, got.start, longPatience)
 	}
-	requireLog(t, s, 5, 2, run(6, 2))
-	requireSnapshot(t, s, snap.Metadata)
+	// A leader that has not noticed the compaction yet sends the stale snapshot, too.
+	for _, snap := range []*raftpb.Snapshot{got.snap, got.stale} {
+		if snap != nil && indexOf(snap) >= s.start {
+			if f := s.checkMetadata(snap.Metadata, lost); f != nil {
+				return f
+			}
+		}
+	}
+	data := s.received.GetData()
+	if index == s.start && len(data) > 0 && !bytes.Equal(data, got.snap.GetData()) {
+		return breach(lost, "the snapshot at %d has the Data %s, but was saved with %s", index, briefData(got.snap.GetData()), briefData(data))
+	}
+	return nil
 }
 
-func testReopen(t tester, r Reopener) {
-	var s Store = r
-	defer func() { closeStore(t, s) }()
-	crash := func() {
-		next, err := s.(Reopener).Reopen()
-		require.NoError(t, err, "Reopen()")
-		s = next
+func (s saved) checkMetadata(got *raftpb.SnapshotMetadata, lost rule.Rule) *rule.Finding {
+	if got.Index > s.last() {
+		return breach(lost, "the snapshot at %d does not belong to this log", got.Index)
 	}
-	crash()
-	requireLog(t, s, 0, 0, nil)
-	log := run(1, 1, 1, 2, 2)
-	hs := &raftpb.HardState{Term: 2, Vote: 3, Commit: 3, Incarnation: 9}
-	mustSave(t, s, nil, log, hs)
-	crash()
-	requireLog(t, s, 0, 0, log)
-	requireHardState(t, s, hs)
-	mustCreateSnapshot(t, s, 3, joint)
-	mustCompact(t, s, 2)
-	// CreateSnapshot and Compact are durable after the next Save, even if it has no hard state.
-	mustSave(t, s, nil, run(5, 2), nil)
-	crash()
-	requireLog(t, s, 2, 1, append(log[2:4:4], run(5, 2)...))
-	requireHardState(t, s, hs)
-	saveLog(t, s, run(4, 3), 3)
-	crash()
-	requireLog(t, s, 2, 1, append(log[2:3:3], run(4, 3)...))
-	requireSnapshot(t, s, &raftpb.SnapshotMetadata{Index: 3, Term: 2, ConfState: joint})
-	requireConfState(t, s, joint)
-	mustSave(t, s, snapshot(9, 3), run(10, 4), hardState(4, 9))
-	crash()
-	requireLog(t, s, 9, 3, run(10, 4))
-	requireHardState(t, s, hardState(4, 9))
-	requireSnapshot(t, s, snapshot(9, 3).Metadata)
+	if commit := max(s.hard.GetCommit(), s.start); got.Index > commit {
+		return breach(rule.SnapshotMatchesIndex, "the snapshot is at %d, but only the entries up to %d are committed", got.Index, commit)
+	}
+	want := &raftpb.SnapshotMetadata{Index: got.Index, Term: s.term(got.Index), ConfState: s.confAt(got.Index)}
+	if !sameSnapshot(want, got) && !s.isValid(got) {
+		return breach(rule.SnapshotMatchesIndex, "the snapshot has {%v}, instead of {%v}", got, want)
+	}
+	return nil
+}
+
+// checkConfAtStart requires the configuration of the index at which the state machine resumes. That is
+// the index of the snapshot, unless the state machine is on disk.
+func (s saved) checkConfAtStart(got state) *rule.Finding {
+	ofSnapshot := got.snap.GetMetadata().GetConfState()
+	switch {
+	case sameConf(got.conf, ofSnapshot):
+	case got.applied > 0 && got.applied >= got.start && sameConf(got.conf, s.confAt(got.applied)):
+	case got.snap == nil && s.givenAfter(0, got.conf): // only a state machine on disk has one without a snapshot
+	case got.applied > 0:
+		return breach(rule.SnapshotMatchesIndex, "InitialState returns the ConfState {%v}, which is neither that of the snapshot at %d, "+
+			"nor that of the applied index %d", got.conf, got.snapIndex(), got.applied)
+	default:
+		return breach(rule.SnapshotMatchesIndex, "InitialState returns the ConfState {%v}, but the snapshot at %d has {%v}\n"+
+			"  If the state machine is on disk and ahead of the snapshot, let the adapter implement raft.AppliedStorage.",
+			got.conf, got.snapIndex(), ofSnapshot)
+	}
+	return nil
+}
+
+// checkRunningConf also accepts a configuration that is newer than the snapshot, because no member starts now.
+func (s saved) checkRunningConf(got state) *rule.Finding {
+	if s.givenAfter(got.snapIndex(), got.conf) || len(s.given) > 0 && sameConf(got.conf, s.lastGiven().ConfState) {
+		return nil
+	}
+	return s.checkConfAtStart(got)
+}
+
+// givenAfter reports whether a given snapshot after this index has this configuration.
+func (s snapshots) givenAfter(index uint64, conf *raftpb.ConfState) bool {
+	return slices.ContainsFunc(s.given, func(meta *raftpb.SnapshotMetadata) bool {
+		return meta.Index > index && sameConf(meta.ConfState, conf)
+	})
 }

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"runtime"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -35,6 +37,15 @@ func (l entryLog) upTo(i uint64) entryLog {
 	return l
 }
 
+// clone returns a copy that shares no entries with the store.
+func (l entryLog) clone() entryLog {
+	l.log = slices.Clone(l.log)
+	for i, e := range l.log {
+		l.log[i] = proto.CloneOf(e)
+	}
+	return l
+}
+
 // within returns an error unless l is a part of whole.
 func (l entryLog) within(whole entryLog) error {
 	switch {
@@ -61,30 +72,100 @@ func (l entryLog) extends(short entryLog) bool {
 // state is everything that a store returns.
 type state struct {
 	entryLog
-	hard *raftpb.HardState
-	conf *raftpb.ConfState
-	snap *raftpb.Snapshot // nil if there is none
+	hard    *raftpb.HardState
+	conf    *raftpb.ConfState
+	applied uint64 // of an AppliedStorage, otherwise 0
+	// asked is set if Snapshot was called. snap is its last result, or nil. stale is an earlier result,
+	// which was too old for the log.
+	asked       bool
+	snap, stale *raftpb.Snapshot
 }
 
-func readState(s Store) (got state, err error) {
-	if got.hard, got.conf, err = s.InitialState(); err != nil {
-		return got, fmt.Errorf("InitialState fails: %w", err)
+func (s state) snapIndex() uint64 { return indexOf(s.snap) }
+
+func indexOf(snap *raftpb.Snapshot) uint64 { return snap.GetMetadata().GetIndex() }
+
+func (s state) String() string {
+	text := fmt.Sprintf("FirstIndex %d, %s, %s", s.start+1, describeEntries(s.log), describeHardState(s.hard))
+	if s.asked {
+		return describeSnapshot(s.snap) + ", " + text
 	}
-	got.snap, err = s.Snapshot()
-	if errors.Is(err, raft.ErrSnapshotTemporarilyUnavailable) {
-		got.snap = nil
-	} else if err != nil {
-		return got, fmt.Errorf("reading the snapshot fails: %w", err)
-	}
-	got.entryLog, err = readLog(s)
-	return got, err
+	return text
 }
 
-func readLog(s Store) (l entryLog, err error) {
+// readInitialState sets the fields that a member reads only at start.
+func (s *state) readInitialState(store Store) (err error) {
+	if s.hard, s.conf, err = store.InitialState(); err != nil {
+		return fmt.Errorf("InitialState fails: %w", err)
+	}
+	if a, ok := store.(raft.AppliedStorage); ok {
+		// After an error, the index excuses no ConfState. A member with Config.Applied never asks.
+		if applied, err := a.AppliedIndex(); err == nil {
+			s.applied = applied
+		}
+	}
+	return nil
+}
+
+// askSnapshot returns nil if there is no snapshot yet. Like the core, it takes an empty one for none.
+func askSnapshot(s Store) (*raftpb.Snapshot, error) {
+	snap, err := s.Snapshot()
+	switch {
+	case err != nil && !errors.Is(err, raft.ErrSnapshotTemporarilyUnavailable):
+		return nil, fmt.Errorf("reading the snapshot fails: %w", err)
+	case err != nil || indexOf(snap) == 0:
+		return nil, nil
+	}
+	return snap, nil
+}
+
+// awaitSnapshot repeats the call of Snapshot, as a leader does, until the result covers the given index.
+// If that takes too long, it returns the last result. stale is the last snapshot that was too old.
+func awaitSnapshot(s Store, index uint64, patience time.Duration) (snap, stale *raftpb.Snapshot, err error) {
+	const quickTries = 100
+	deadline := time.Now().Add(patience)
+	for try := 0; ; try++ {
+		snap, err = askSnapshot(s)
+		if snap != nil && indexOf(snap) < index {
+			stale = snap
+		}
+		switch {
+		case err != nil || indexOf(snap) >= index:
+			return snap, stale, err
+		case try < quickTries:
+			runtime.Gosched()
+		case time.Now().After(deadline):
+			return stale, stale, nil
+		default:
+			time.Sleep(time.Millisecond)
+		}
+	}
+}
+
+// readLog reads the whole log. It starts over if the store has meanwhile compacted in the background.
+func readLog(s Store) (entryLog, error) {
+	for {
+		first, err := s.FirstIndex()
+		if err != nil {
+			return entryLog{}, fmt.Errorf("FirstIndex fails: %w", err)
+		}
+		l, err := readLogFrom(s, first)
+		if !isCompacted(s, first, err) {
+			return l, err
+		}
+	}
+}
+
+// isCompacted reports whether err says that entry i is compacted, and FirstIndex agrees.
+func isCompacted(s Store, i uint64, err error) bool {
+	if !errors.Is(err, raft.ErrCompacted) {
+		return false
+	}
 	first, err := s.FirstIndex()
-	if err != nil {
-		return l, fmt.Errorf("FirstIndex fails: %w", err)
-	}
+	return err == nil && i < first
+}
+
+func readLogFrom(s Store, first uint64) (l entryLog, err error) {
 	last, err := s.LastIndex()
 	if err != nil {
 		return l, fmt.Errorf("LastIndex fails: %w", err)
@@ -96,56 +177,25 @@ func readLog(s Store) (l entryLog, err error) {
 	if l.startTerm, err = s.Term(l.start); err != nil {
 		return l, fmt.Errorf("FirstIndex is %d, but Term(%d) fails: %w", first, l.start, err)
 	}
-	if last < first {
-		return l, nil
-	}
-	if l.log, err = s.Entries(first, last+1, math.MaxUint64); err != nil {
-		return l, fmt.Errorf("the log is [%d, %d], but Entries fails: %w", first, last, err)
-	}
-	if l.last() != last {
-		return l, fmt.Errorf("the log is [%d, %d], but Entries returns %d entries", first, last, len(l.log))
+	for l.last() < last {
+		lo := l.last() + 1
+		entries, err := s.Entries(lo, last+1, math.MaxUint64)
+		if err != nil {
+			return l, fmt.Errorf("the log is [%d, %d], but %v fails: %w", first, last, span{lo, last + 1, math.MaxUint64}, err)
+		}
+		l.log = append(l.log, entries...)
+		if len(entries) == 0 || l.last() > last {
+			return l, fmt.Errorf("the log is [%d, %d], but %v returns %d entries", first, last, span{lo, last + 1, math.MaxUint64}, len(entries))
+		}
 	}
 	for i := first; i <= last; i++ {
 		term, err := s.Term(i)
-		if err != nil || term != l.term(i) {
-			return l, fmt.Errorf("entry %d has term %d, but Term returns (%d, %v)", i, l.term(i), term, err)
+		if err != nil {
+			return l, fmt.Errorf("the log is [%d, %d], but Term(%d) fails: %w", first, last, i, err)
+		}
+		if term != l.term(i) {
+			return l, fmt.Errorf("entry %d has term %d, but Term returns %d", i, l.term(i), term)
 		}
 	}
 	return l, nil
-}
-
-func (s state) snapIndex() uint64 { return s.snap.GetMetadata().GetIndex() }
-
-func (s state) String() string {
-	return fmt.Sprintf("%s, FirstIndex %d, %s, %s", describeSnapshot(s.snap), s.start+1, describeEntries(s.log), describeHardState(s.hard))
-}
-
-func describeSnapshot(snap *raftpb.Snapshot) string {
-	if snap == nil {
-		return "no snapshot"
-	}
-	return fmt.Sprintf("snapshot at %d of term %d with %d bytes", snap.GetMetadata().GetIndex(), snap.GetMetadata().GetTerm(), len(snap.Data))
-}
-
-func describeEntries(entries []*raftpb.Entry) string {
-	if len(entries) == 0 {
-		return "no entries"
-	}
-	first := entries[0]
-	last := entries[len(entries)-1]
-	if len(entries) > 20 {
-		return fmt.Sprintf("entries %d-%d of terms [%d ... %d]", first.GetIndex(), last.GetIndex(), first.GetTerm(), last.GetTerm())
-	}
-	var terms []uint64
-	for _, e := range entries {
-		terms = append(terms, e.GetTerm())
-	}
-	return fmt.Sprintf("entries %d-%d of terms %v", first.GetIndex(), last.GetIndex(), terms)
-}
-
-func describeHardState(hs *raftpb.HardState) string {
-	if proto.Size(hs) == 0 {
-		return "no HardState"
-	}
-	return fmt.Sprintf("{Term:%d Vote:%d Commit:%d Incarnation:%d CatchUp:%d}", hs.Term, hs.Vote, hs.Commit, hs.Incarnation, hs.CatchUp)
 }

@@ -24,57 +24,62 @@
 // logs are short, and none exceeds a few thousand entries or a few MiB. With production sizes, the code
 // that removes a segment or evicts an entry may never run.
 //
-// Apart from a few writes that every store must refuse, Run makes only writes that raft would make.
-// These follow the rules below, so a store is free to refuse any write that breaks a rule:
+// Run demands only what a member needs, and learns the design of a store by itself. A store may:
 //
-//   - New entries follow the log, or replace entries that are not committed.
+//   - remove entries together with a snapshot, by whole files, later, or never;
+//   - make snapshots on demand, or at a later committed index than CreateSnapshot names;
+//   - return fewer entries than fit, for example only up to the end of a file.
+//
+// Run makes only calls that a member could make, so a store need not refuse any others:
+//
+//   - New entries follow the log without a gap, or replace entries that are not committed.
+//   - A received snapshot is beyond the commit index.
 //   - Terms never decrease, and there is one vote in a term.
 //   - The term of the hard state is at least that of the last entry. Its commit index is within
 //     the log, and at least that of the snapshot.
+//
+// These include the calls of raft.Config.BackgroundFetch. So reads run concurrently with writes, and
+// Entries may be asked for a range that was just replaced. It may then fail, but must not panic.
 package storagetest
 
 import (
-	"fmt"
-	"io"
-	"strings"
 	"testing"
-
-	"github.com/stretchr/testify/require"
-	"pgregory.net/rapid"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/raftpb"
-	"github.com/raft/raft/rafttest/internal/rule"
 )
 
 // Store is a raft.Storage with methods for writing. Run closes a Store that is also an io.Closer.
+//
+// Once entries are removed, Snapshot must cover them. Like a leader, Run repeats the call while there is
+// no such snapshot, for up to ten seconds. After a crash, InitialState must return the configuration of
+// the snapshot. If the Store is a raft.AppliedStorage, it may return that of its applied index instead.
 type Store interface {
 	raft.Storage
 
 	// Save stores the contents of a Ready in one step. First, the snapshot replaces the whole log.
 	// Then the entries replace the log from the index of the first new entry on. Then the hard
 	// state is saved. Parts that are nil or empty change nothing. The caller may use the arguments
-	// afterwards, so Save must not change them.
-	//
-	// If the store already has a snapshot at the same index or a later one, the error is
-	// raft.ErrSnapOutOfDate. It is also an error if the new entries would leave a gap in the log.
-	// After these errors, nothing has changed.
+	// afterwards, so Save must not change them. A log that has an entry with the snapshot's index and
+	// term may stay, in whole or in part.
 	//
 	// Save must sync, as for a Ready with MustSync. A store may keep a snapshot's Data elsewhere. But if
-	// Snapshot returns the Data, it must do so after a crash too.
+	// Snapshot returns the Data, it must do so after a crash too. Most snapshots of Run have no Data,
+	// which stands for any state that the adapter likes.
 	Save(snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *raftpb.HardState) error
 
-	// CreateSnapshot records that the state machine has applied the committed entries up to index
-	// i, and that cs is the configuration after them. From then on, Snapshot returns a snapshot at
-	// i, and InitialState returns cs. The index i is always greater than that of the last snapshot.
+	// CreateSnapshot says that the state machine has applied the committed entries up to index i, and
+	// that cs is the configuration from i on. Do what your program does to take a snapshot. If it takes
+	// them on demand, only store i and cs as the state machine would. The index i is greater than in
+	// the last call that took effect, and than that of a received snapshot.
 	CreateSnapshot(i uint64, cs *raftpb.ConfState) error
 
-	// Compact removes the entries up to index i. If entry i is no longer in the log, the error is
-	// raft.ErrCompacted. If the log ends before i, there must be an error, too. Apart from testing
-	// these errors, Run never compacts beyond the latest snapshot.
+	// Compact allows the store to remove the entries up to index i. Entry i is in the log, and not
+	// beyond the index of the last CreateSnapshot. If the store decides by itself when to remove
+	// entries, Compact may do nothing.
 	//
-	// The effects of CreateSnapshot and Compact need not be durable before the next Save. But a
-	// crash must not keep a compaction and lose the snapshot that covers it.
+	// A crash may undo CreateSnapshot and Compact. But it must not keep a compaction and lose the
+	// snapshot that covers it.
 	Compact(i uint64) error
 }
 
@@ -130,9 +135,8 @@ type Interrupter interface {
 
 // The reasons for skipped checks.
 const (
-	earlierFailure = "not checked: fix the failure above first"
-	noReopener     = "not checked: the store does not implement storagetest.Reopener, so it may lose any data in a crash"
-	noPowerLoser   = "not checked: the store does not implement storagetest.PowerLoser; unless Reopen drops unsynced data, " +
+	noReopener   = "not checked: the store does not implement storagetest.Reopener, so it may lose any data in a crash"
+	noPowerLoser = "not checked: the store does not implement storagetest.PowerLoser; unless Reopen drops unsynced data, " +
 		"a missing sync goes unnoticed"
 	noInterrupter = "not checked: the store does not implement storagetest.Interrupter, " +
 		"so torn writes and a wrong order of writes go unnoticed"
@@ -141,103 +145,18 @@ const (
 // Run tests an implementation of Store, in subtests. Each call of open must return a new, empty store.
 // If the stores implement Reopener, PowerLoser or Interrupter, Run also tests which data survives a
 // crash. Otherwise it skips those subtests, and go test -v shows why.
+//
+// All subtests run even if one fails. Begin with the first failure, because simpler tests come first.
 func Run(t *testing.T, open func(t *testing.T) Store) {
 	t.Helper()
+	sub := newSubject(t, longPatience, func(t testing.TB) Store { return open(t.(*testing.T)) })
 	for _, c := range cases {
-		t.Run(c.name, func(t *testing.T) {
-			s := open(t)
-			defer closeStore(t, s)
-			c.run(ruled{t, c.rule}, s)
-		})
+		t.Run(c.name, func(t *testing.T) { sub.runCase(t, c) })
 	}
-	t.Run("saved data survive a crash", func(t *testing.T) {
-		testReopen(ruled{t, rule.KeepAcknowledged}, as[Reopener](t, open(t), noReopener))
-	})
-	for _, w := range writes {
-		t.Run("saved data survive a power failure: "+w.name, func(t *testing.T) {
-			testPowerFailureAfterSave(ruled{t, rule.KeepAcknowledged}, as[PowerLoser](t, open(t), noPowerLoser), w)
-		})
-		t.Run("data that a restarted store returns survive a power failure: "+w.name, func(t *testing.T) {
-			testPowerFailureAfterRestart(ruled{t, rule.SyncAtStart}, as[PowerLoser](t, open(t), noPowerLoser), w)
-		})
-	}
-	t.Run("crashes", func(t *testing.T) { testCrashes(t, open) })
-	failed := t.Failed()
-	t.Run("random writes have the same result as in a simple model", func(t *testing.T) {
-		if failed {
-			t.Skip(earlierFailure) // a long list of random draws would bury it
+	t.Run("crashes", func(t *testing.T) {
+		for _, c := range crashTests {
+			t.Run(c.name, func(t *testing.T) { sub.run(t, c) })
 		}
-		rapid.Check(t, func(rt *rapid.T) { testModel(rt, open(t)) })
 	})
-}
-
-// as returns the store as an optional interface. If it is none, as closes it and skips the test.
-func as[S Store](t *testing.T, s Store, reason string) S {
-	t.Helper()
-	optional, ok := s.(S)
-	if !ok {
-		closeStore(t, s)
-		t.Skip(reason)
-	}
-	return optional
-}
-
-// ruled is a tester whose failures name a rule and its fix.
-type ruled struct {
-	tester
-	rule rule.Rule
-}
-
-func (r ruled) Errorf(format string, args ...any) {
-	r.Helper()
-	text := strings.TrimRight(fmt.Sprintf(format, args...), "\n")
-	if r.rule == rule.ReadOnlyData {
-		text += "\n  Copy the log before you overwrite entries, and return slices without spare capacity."
-	}
-	r.tester.Errorf("%v\n  See %s", rule.Finding{Rule: r.rule, Text: text}, rule.Manual)
-}
-
-// tester is the part of testing.T that the cases need.
-type tester interface {
-	require.TestingT
-	Helper()
-}
-
-func closeStore(t tester, s Store) {
-	t.Helper()
-	if c, ok := s.(io.Closer); ok {
-		require.NoError(t, c.Close(), "Close()")
-	}
-}
-
-type testCase struct {
-	name string
-	run  func(t tester, s Store)
-	rule rule.Rule
-}
-
-var cases = []testCase{
-	{"an empty storage has no entries and begins at 1", testEmpty, rule.ReadBack},
-	{"a range includes its first index and excludes its last", testHalfOpen, rule.ReadBack},
-	{"one entry is returned even if it is larger than the limit", testAtLeastOne, rule.ReadBack},
-	{"entries are returned as long as their sizes fit exactly", testLimit, rule.ReadBack},
-	{"entries before the first are compacted, those beyond the last unavailable", testBounds, rule.ReadBack},
-	{"entries keep all fields", testFields, rule.ReadBack},
-	{"large entries are stored completely", testLarge, rule.ReadBack},
-	{"a new entry replaces the old one and all that follow it", testReplace, rule.ReadBack},
-	{"a large batch replaces small entries, also in a cache", testLargeOverwrite, rule.ReadBack},
-	{"entries that overlap the log replace only its end", testOverlap, rule.ReadBack},
-	{"entries that leave a gap are refused", testGap, rule.ReadBack},
-	{"the hard state keeps all fields", testHardState, rule.ReadBack},
-	{"the configuration is that of the last snapshot", testConfState, rule.SnapshotMatchesIndex},
-	{"a created snapshot has the requested index and configuration, and the right term", testCreateSnapshot, rule.SnapshotMatchesIndex},
-	{"compaction drops a prefix and keeps the term of its last entry", testCompact, rule.ReadBack},
-	{"a refused compaction changes nothing", testCompactRefused, rule.ReadBack},
-	{"a snapshot replaces the whole log, even later entries", testSnapshotDiscardsLog, rule.ReadBack},
-	{"a snapshot beyond the log leaves no gap", testSnapshotBeyond, rule.ReadBack},
-	{"Save can store a snapshot together with the entries after it", testSnapshotWithEntries, rule.ReadBack},
-	{"a snapshot that is not newer is refused and changes nothing", testSnapshotOutOfDate, rule.ReadBack},
-	{"returned entries do not change when the log changes", testReturnedStays, rule.ReadOnlyData},
-	{"appending to a returned slice does not change the log", testAppendToReturned, rule.ReadOnlyData},
-	{"concurrent readers see a log without gaps", testConcurrent, rule.ReadBack},
+	t.Run("random writes have the same result as in a simple model", func(t *testing.T) { sub.testModel(t) })
 }

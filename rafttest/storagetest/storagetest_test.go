@@ -4,12 +4,13 @@ import (
 	"flag"
 	"fmt"
 	"math"
+	"os"
+	"os/exec"
 	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
-	"pgregory.net/rapid"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/raftpb"
@@ -103,15 +104,6 @@ func (s keepsSuffix) Save(snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *ra
 	return s.sound.Save(snap, entries, hs)
 }
 
-type acceptsGap struct{ sound }
-
-func (s acceptsGap) Save(snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *raftpb.HardState) error {
-	if last, err := s.LastIndex(); err == nil && snap == nil && len(entries) > 0 && entries[0].Index > last+1 {
-		entries = nil
-	}
-	return s.sound.Save(snap, entries, hs)
-}
-
 type forgetsIncarnation struct{ sound }
 
 func (s forgetsIncarnation) Save(snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *raftpb.HardState) error {
@@ -133,19 +125,6 @@ func (s keepsLogBehindSnapshot) Save(snap *raftpb.Snapshot, entries []*raftpb.En
 	}
 	return s.sound.Save(snap, entries, hs)
 }
-
-type acceptsOldSnapshot struct{ *sound }
-
-func (s acceptsOldSnapshot) Save(snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *raftpb.HardState) error {
-	if snap != nil {
-		*s.sound = newSound()
-	}
-	return s.sound.Save(snap, entries, hs)
-}
-
-type compactsNothing struct{ sound }
-
-func (s compactsNothing) Compact(uint64) error { return nil }
 
 type reusesSlices struct {
 	sound
@@ -189,158 +168,166 @@ func (s compactsVote) Reopen() (Store, error) {
 type volatile struct {
 	sound  // all written data
 	synced *raft.MemoryStorage
-	// syncsAtOpen: Restart syncs the data that it finds.
-	syncsAtOpen bool
+	// Each of these fields plants a bug.
+	noSyncInSave, noSyncAtStart, forgetsCatchUp bool
 }
 
-func newVolatile(syncsAtOpen bool) volatile {
-	return volatile{newSound(), raft.NewMemoryStorage(), syncsAtOpen}
+func (s volatile) open() Store {
+	s.sound = newSound()
+	s.synced = raft.NewMemoryStorage()
+	return &s
 }
 
-func (s volatile) Save(snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *raftpb.HardState) error {
-	if err := s.synced.Save(snap, entries, hs); err != nil {
-		return err
+func (s *volatile) Save(snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *raftpb.HardState) error {
+	err := s.sound.Save(snap, entries, hs)
+	if !s.noSyncInSave {
+		s.synced = s.Clone()
 	}
+	return err
+}
+
+func (s *volatile) SaveUnsynced(snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *raftpb.HardState) error {
 	return s.sound.Save(snap, entries, hs)
 }
 
-func (s volatile) SaveUnsynced(snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *raftpb.HardState) error {
-	return s.sound.Save(snap, entries, hs)
-}
+func (s *volatile) Reopen() (Store, error) { return s.Restart() }
 
-func (s volatile) Restart() (Store, error) {
-	if s.syncsAtOpen {
-		s.synced = s.MemoryStorage.Clone()
+func (s *volatile) Restart() (Store, error) {
+	if !s.noSyncAtStart {
+		s.synced = s.Clone()
 	}
 	return s, nil
 }
 
-func (s volatile) LosePower() (Store, error) {
+func (s *volatile) LosePower() (Store, error) {
 	s.MemoryStorage = s.synced.Clone()
-	return s, nil
-}
-
-// neverSyncs is a store whose Save does not sync the data.
-type neverSyncs struct{ volatile }
-
-func (s neverSyncs) Save(snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *raftpb.HardState) error {
-	return s.SaveUnsynced(snap, entries, hs)
-}
-
-func TestStoreThatDoesNotSyncFails(t *testing.T) {
-	for _, w := range writes {
-		t.Run(w.name, func(t *testing.T) {
-			afterRestart := func(s PowerLoser) bool {
-				return fails(t, func(t testing.TB) { testPowerFailureAfterRestart(t, s, w) })
-			}
-			afterSave := func(s PowerLoser) bool { return fails(t, func(t testing.TB) { testPowerFailureAfterSave(t, s, w) }) }
-			require.True(t, afterRestart(newVolatile(false)))
-			require.False(t, afterRestart(newVolatile(true)))
-			require.True(t, afterSave(neverSyncs{newVolatile(true)}))
-			require.False(t, afterSave(newVolatile(true)))
-		})
-	}
-}
-
-// forgetsCatchUp is a store that loses one field of the hard state if the power fails.
-type forgetsCatchUp struct{ volatile }
-
-func (s forgetsCatchUp) LosePower() (Store, error) {
 	hs, _, err := s.InitialState()
-	hs = proto.CloneOf(hs)
-	hs.CatchUp = 0
-	s.SetHardState(hs)
+	if s.forgetsCatchUp && hs != nil {
+		hs.CatchUp = 0
+		s.SetHardState(hs)
+	}
 	return s, err
 }
 
-func TestStoreThatForgetsCatchUpFails(t *testing.T) {
-	vote := writes[slices.IndexFunc(writes, func(w write) bool { return w.name == "a vote" })]
-	require.True(t, fails(t, func(t testing.TB) { testPowerFailureAfterSave(t, forgetsCatchUp{newVolatile(true)}, vote) }))
-}
-
-func fails(t testing.TB, test func(testing.TB)) bool { return simtest.FailureOf(t, test) != "" }
-
-// brokenStores have one mistake each. The listed cases must find it. If byModel is set, testModel
-// must find it, too.
-var brokenStores = []struct {
-	open    func() Store
-	byModel bool
-	cases   []string
-}{
-	{func() Store { return endsLate{newSound()} }, true, []string{"a range includes its first index and excludes its last"}},
-	{func() Store { return returnsNone{newSound()} }, false, []string{"one entry is returned even if it is larger than the limit"}},
-	{func() Store { return countsDataOnly{newSound()} }, false, []string{"entries are returned as long as their sizes fit exactly"}},
-	{func() Store { return confusesErrors{newSound()} }, false, []string{
-		"an empty storage has no entries and begins at 1",
-		"entries before the first are compacted, those beyond the last unavailable",
-	}},
-	{func() Store { return forgetsTerm{newSound()} }, true, []string{
-		"compaction drops a prefix and keeps the term of its last entry",
-		"a snapshot beyond the log leaves no gap",
-	}},
-	{func() Store { return keepsSuffix{newSound()} }, true, []string{"a new entry replaces the old one and all that follow it"}},
-	{func() Store { return acceptsGap{newSound()} }, false, []string{
-		"entries that leave a gap are refused", "a snapshot beyond the log leaves no gap",
-	}},
-	{func() Store { return forgetsIncarnation{newSound()} }, true, []string{"the hard state keeps all fields"}},
-	{func() Store { return keepsLogBehindSnapshot{newSound()} }, true, []string{
-		"a snapshot replaces the whole log, even later entries",
-	}},
-	{func() Store { s := newSound(); return acceptsOldSnapshot{&s} }, false, []string{
-		"a snapshot that is not newer is refused and changes nothing",
-	}},
-	{func() Store { return compactsNothing{newSound()} }, true, []string{
-		"compaction drops a prefix and keeps the term of its last entry",
-		"a refused compaction changes nothing",
-	}},
-	{func() Store { return reusesSlices{newSound(), new([64]*raftpb.Entry)} }, false, []string{
-		"returned entries do not change when the log changes",
-	}},
-	// These stores lose data only in a crash. TestStoreThatLosesDataInCrashFails shows that
-	// testReopen notices this.
-	{func() Store { return forgetsOnCrash{newSound()} }, true, nil},
-	{func() Store { return compactsVote{newSound(), new(bool)} }, true, nil},
-}
-
-func TestBrokenStoreFails(t *testing.T) {
-	for _, c := range brokenStores {
-		for _, name := range c.cases {
-			t.Run(fmt.Sprintf("%T in %s", c.open(), name), func(t *testing.T) {
-				i := slices.IndexFunc(cases, func(c testCase) bool { return c.name == name })
-				require.NotEqual(t, -1, i, "no such case")
-				require.True(t, fails(t, func(t testing.TB) { cases[i].run(t, c.open()) }))
-				require.False(t, fails(t, func(t testing.TB) { cases[i].run(t, newSound()) }))
-			})
-		}
+func TestStoreThatDoesNotSyncFails(t *testing.T) {
+	for want, s := range map[string]volatile{
+		"rule KeepAcknowledged: the log ends at 0":    {noSyncInSave: true},
+		"rule SyncAtStart: the log ends at 3":         {noSyncAtStart: true},
+		"rule KeepAcknowledged: InitialState returns": {forgetsCatchUp: true},
+	} {
+		failure, _ := runCrashTests(t, s.open)
+		require.Contains(t, failure, want)
 	}
+	failure, _ := runCrashTests(t, volatile{}.open)
+	require.Empty(t, failure)
 }
 
-func TestStoreThatLosesDataInCrashFails(t *testing.T) {
-	require.True(t, fails(t, func(t testing.TB) { testReopen(t, forgetsOnCrash{newSound()}) }))
-	require.True(t, fails(t, func(t testing.TB) { testReopen(t, compactsVote{newSound(), new(bool)}) }))
-	require.False(t, fails(t, func(t testing.TB) { testReopen(t, newSound()) }))
+// testSubject waits only briefly for a snapshot. So its stores must not make them in the background.
+func testSubject(t testing.TB, open func() Store) *subject {
+	return newSubject(t, 0, func(testing.TB) Store { return open() })
 }
 
-func TestModelFindsBrokenStores(t *testing.T) {
-	// The failures are expected, so rapid must not write files about them.
-	require.NoError(t, flag.Set("rapid.nofailfile", "true"))
-	t.Cleanup(func() { require.NoError(t, flag.Set("rapid.nofailfile", "false")) })
-	// Nor need it shrink them.
-	shrinkTime := flag.Lookup("rapid.shrinktime").Value.String()
-	require.NoError(t, flag.Set("rapid.shrinktime", "0s"))
-	t.Cleanup(func() { require.NoError(t, flag.Set("rapid.shrinktime", shrinkTime)) })
-	for _, broken := range brokenStores {
-		if !broken.byModel {
-			continue
-		}
-		t.Run(fmt.Sprintf("%T", broken.open()), func(t *testing.T) {
-			found := false
-			for range 20 { // each run draws other operations
-				found = found || fails(t, func(t testing.TB) {
-					rapid.Check(t, func(rt *rapid.T) { testModel(rt, broken.open()) })
-				})
+// caseFailure returns the failure of one case, or "".
+func caseFailure(t testing.TB, open func() Store, run func(*trial)) string {
+	sub := testSubject(t, open)
+	return simtest.FailureOf(t, func(t testing.TB) { sub.runCase(skipRecorder{t, new([]string)}, testCase{run: run}) })
+}
+
+// modelFailure returns the failure of the model test, or "".
+func modelFailure(t testing.TB, open func() Store) string {
+	// The failures are expected, so rapid must neither shrink them nor write files about them.
+	for name, value := range map[string]string{"rapid.nofailfile": "true", "rapid.shrinktime": "0s", "rapid.seed": "1"} {
+		old := flag.Lookup(name).Value.String()
+		require.NoError(t, flag.Set(name, value))
+		defer func() { require.NoError(t, flag.Set(name, old)) }()
+	}
+	return simtest.FailureOf(t, testSubject(t, open).testModel)
+}
+
+// The case must find the store's mistake, and describe it. If byModel is set, the model must find it, too.
+func TestBrokenStoreFails(t *testing.T) {
+	for _, c := range []struct {
+		open    func() Store
+		byModel bool
+		run     func(*trial)
+		want    string
+	}{
+		{func() Store { return endsLate{newSound()} }, true, testRanges, "Entries(1, 2, no limit) returns entries 1-2"},
+		{func() Store { return returnsNone{newSound()} }, true, testAtLeastOne, "Entries(1, 4, 0) returns no entries"},
+		{func() Store { return countsDataOnly{newSound()} }, true, testLimit, "bytes, by raftpb.EntriesSize"},
+		{func() Store { return confusesErrors{newSound()} }, true, testCompact, "the error must be raft.ErrCompacted"},
+		{func() Store { return forgetsTerm{newSound()} }, true, testCompact, "FirstIndex is 15, but Term(14) fails"},
+		{func() Store { return forgetsTerm{newSound()} }, false, testSnapshotBeyond, "Term(1000) fails"},
+		{func() Store { return keepsSuffix{newSound()} }, true, testReplace, "rule ReadBack: the log ends at 6, but the saved log ends at 4"},
+		{func() Store { return forgetsIncarnation{newSound()} }, true, testHardState, "Incarnation:0"},
+		{func() Store { return keepsLogBehindSnapshot{newSound()} }, true, testSnapshotDiscardsLog, "the log ends at 10"},
+		{func() Store { return reusesSlices{newSound(), new([64]*raftpb.Entry)} }, false, testReturnedStays, "rule ReadOnlyData"},
+		{func() Store { return forgetsOnCrash{newSound()} }, true, testReopen, "rule KeepAcknowledged: the log ends at 0"},
+		{func() Store { return compactsVote{newSound(), new(bool)} }, true, testReopen, "InitialState returns {Term:0 Vote:0"},
+		{func() Store { return staleLastIndex{newSound(), new(uint64)} }, true, testSnapshotDiscardsLog, "the log is [6, 10]"},
+		{func() Store { return panicsBeyondLog{newSound()} }, false, testLateReads, "panic in storagetest_test.go"},
+		{func() Store { return panicsBeyondLog{newSound()} }, false, testLateReads, "BackgroundFetch"},
+		{func() Store { return zeroTerm{newSound()} }, true, testCompact, "Term(13) returns (0, <nil>)"},
+	} {
+		t.Run(fmt.Sprintf("%T", c.open()), func(t *testing.T) {
+			failure := caseFailure(t, c.open, c.run)
+			require.Contains(t, failure, c.want)
+			require.Contains(t, failure, "Fix: ")
+			if c.byModel {
+				require.NotEmpty(t, modelFailure(t, c.open))
 			}
-			require.True(t, found)
 		})
 	}
 }
+
+// staleLastIndex caches its last index, which a received snapshot can only raise.
+type staleLastIndex struct {
+	sound
+	last *uint64
+}
+
+func (s staleLastIndex) Save(snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *raftpb.HardState) error {
+	*s.last = max(*s.last, indexOf(snap))
+	if len(entries) > 0 {
+		*s.last = entries[len(entries)-1].Index
+	}
+	return s.sound.Save(snap, entries, hs)
+}
+
+func (s staleLastIndex) LastIndex() (uint64, error) { return *s.last, nil }
+
+type panicsBeyondLog struct{ sound }
+
+func (s panicsBeyondLog) Entries(lo, hi, limit uint64) ([]*raftpb.Entry, error) {
+	if last, _ := s.LastIndex(); hi > last+1 {
+		panic("out of bounds")
+	}
+	return s.sound.Entries(lo, hi, limit)
+}
+
+type zeroTerm struct{ sound }
+
+func (s zeroTerm) Term(i uint64) (uint64, error) {
+	term, _ := s.sound.Term(i)
+	return term, nil
+}
+
+// TestFailureStopsNoOtherTest runs itself in another process, where Run may fail.
+func TestFailureStopsNoOtherTest(t *testing.T) {
+	const child = "STORAGETEST_CHILD"
+	if os.Getenv(child) != "" {
+		Run(t, func(*testing.T) Store { return panicsInSave{newSound()} })
+		return
+	}
+	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v", "-rapid.nofailfile", "-rapid.shrinktime=0s")
+	cmd.Env = append(os.Environ(), child+"=1")
+	out, err := cmd.CombinedOutput()
+	require.Error(t, err)
+	for _, name := range []string{"entries_keep_all_fields", "crashes/random_calls_and_crashes", "random_writes_have"} {
+		require.Contains(t, string(out), "--- FAIL: "+t.Name()+"/"+name)
+	}
+}
+
+type panicsInSave struct{ sound }
+
+func (panicsInSave) Save(*raftpb.Snapshot, []*raftpb.Entry, *raftpb.HardState) error { panic("broken") }

@@ -2,11 +2,13 @@ package storagetest
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io"
+	"path/filepath"
+	"runtime"
 	"strings"
-	"testing"
 
-	"github.com/raft/raft"
 	"github.com/raft/raft/rafttest/internal/rule"
 )
 
@@ -15,6 +17,7 @@ type crashKind string
 
 const (
 	kill         crashKind = "a crash"
+	restart      crashKind = "a restart" // like kill, but certain to keep unsynced data, which Reopen may drop
 	powerFailure crashKind = "a power failure"
 )
 
@@ -24,7 +27,7 @@ func (k crashKind) method(s Store) (name string, crash func() (Store, error)) {
 		if k == powerFailure {
 			return "LosePower()", p.LosePower
 		}
-		if _, ok := s.(Reopener); !ok {
+		if _, ok := s.(Reopener); !ok || k == restart {
 			return "Restart()", p.Restart
 		}
 	}
@@ -34,14 +37,26 @@ func (k crashKind) method(s Store) (name string, crash func() (Store, error)) {
 	return "", nil
 }
 
-// trial takes one store through calls and crashes, and checks it after each crash.
+// tester is what testing.T and rapid.T have in common.
+type tester interface {
+	Helper()
+	Errorf(format string, args ...any)
+	Fatalf(format string, args ...any)
+	Skipf(format string, args ...any)
+}
+
+// trial takes one store through calls and crashes, and checks it after each.
 type trial struct {
 	*subject
-	t     testing.TB
-	store Store // nil during a crash
+	t     tester
+	store Store // nil during a crash, and after a panic
 	saved saved
-	// snapIndex is the index of the store's snapshot, and compacted that of its last removed entry.
+	// The next CreateSnapshot must be beyond snapIndex, and the next Compact beyond compacted.
 	snapIndex, compacted uint64
+	// start is FirstIndex()-1 at the last read, and openedAt when the store was opened.
+	start, openedAt uint64
+	// maySnapshot is set once any call has passed a snapshot, or asked for one.
+	maySnapshot bool
 	// lost is the rule that a loss of data would break now.
 	lost rule.Rule
 	// keepPower turns power failures into plain crashes. See mayHaveFailedSync.
@@ -55,16 +70,60 @@ type trial struct {
 
 // do makes a call that must succeed.
 func (tr *trial) do(c call) {
-	tr.timeline = append(tr.timeline, c.String())
-	tr.overwrote = tr.saved.isOverwrite(c)
-	if err := c.invoke(tr.store); err != nil {
-		tr.require(breach(tr.lost, "a valid call fails: %v", err))
-	}
+	tr.invoke(c)
 	c.record(tr)
-	got := tr.read(rule.ReadBack)
-	tr.require(tr.saved.check(got, rule.ReadBack))
-	if _, ok := c.(createSnapshot); ok && tr.keepsData {
+	got := tr.read(rule.ReadBack, concernsSnapshot(c))
+	tr.check(got)
+	if concernsSnapshot(c) && tr.keepsData {
 		tr.createdData[got.snapIndex()] = bytes.Clone(got.snap.GetData())
+	}
+}
+
+// check compares the state of a running store with the saved data.
+func (tr *trial) check(got state) {
+	if tr.loadsOnce {
+		got.hard = tr.saved.hard
+	}
+	tr.require(tr.saved.check(got, rule.ReadBack))
+	if !tr.loadsOnce {
+		tr.require(tr.saved.checkRunningConf(got))
+	}
+	tr.saved.accept(got)
+	tr.checkCompactedReads(got)
+}
+
+// invoke is do without the checks of the result.
+func (tr *trial) invoke(c call) {
+	tr.timeline = append(tr.timeline, c.String())
+	tr.begin(c)
+	tr.must(tr.lost, func() error {
+		if err := c.invoke(tr.store); err != nil {
+			return fmt.Errorf("a valid call fails: %w", err)
+		}
+		return nil
+	})
+}
+
+// begin notes what a call may leave behind, even if it fails.
+func (tr *trial) begin(c call) {
+	tr.overwrote = tr.saved.isOverwrite(c)
+	tr.maySnapshot = tr.maySnapshot || concernsSnapshot(c)
+}
+
+func concernsSnapshot(c call) bool {
+	switch c := c.(type) {
+	case write:
+		return c.snap != nil
+	case unsyncedWrite:
+		return c.snap != nil
+	}
+	return true
+}
+
+// crashIfSupported ends the process, if the store can simulate that.
+func (tr *trial) crashIfSupported() {
+	if _, crash := kill.method(tr.store); crash != nil {
+		tr.crash(kill)
 	}
 }
 
@@ -86,8 +145,8 @@ func (tr *trial) crashInside(c call, steps int, kind crashKind) (interrupted boo
 	if !ok {
 		tr.t.Skipf("not checked: the reopened store, a %T, does not implement Interrupter", tr.store)
 	}
-	before := tr.read(rule.ReadBack).String()
-	tr.overwrote = tr.saved.isOverwrite(c)
+	tr.begin(c)
+	before := tr.read(rule.ReadBack, true).String()
 	s.FailAfter(steps)
 	err := catch(func() error { return c.invoke(s) })
 	tr.timeline = append(tr.timeline, fmt.Sprintf("FailAfter(%d)", steps), fmt.Sprintf("%v = %v", c, err))
@@ -98,7 +157,7 @@ func (tr *trial) crashInside(c call, steps int, kind crashKind) (interrupted boo
 		tr.crash(kind)
 	}
 	tr.noteDirectory(err)
-	if kind == kill && tr.mayHaveFailedSync(err, tr.read(tr.lost).String() != before) {
+	if kind == kill && tr.mayHaveFailedSync(err, tr.read(tr.lost, true).String() != before) {
 		tr.keepPower = true
 	}
 	return err != nil
@@ -133,10 +192,12 @@ func (tr *trial) reopen(kind crashKind, unreadable rule.Rule) state {
 		tr.require(breach(rule.Recovery, "the store does not open after %s: %v\n  Fix: %s", kind, err, tr.recoveryFix()))
 	}
 	tr.store = next
-	got := tr.read(unreadable)
+	got := tr.read(unreadable, true)
 	tr.timeline[len(tr.timeline)-1] += " leaves " + got.String()
-	tr.snapIndex = got.snapIndex()
+	tr.saved.forgetUndone(got, tr.runsAhead)
+	tr.snapIndex = max(got.snapIndex(), got.start, tr.saved.lastGiven().GetIndex())
 	tr.compacted = got.start
+	tr.openedAt = got.start
 	return got
 }
 
@@ -149,15 +210,36 @@ func (tr *trial) recoveryFix() string {
 	return "Cut off a torn last write, and ignore unfinished files. Sync a file before you rename it or refer to it."
 }
 
-func (tr *trial) read(unreadable rule.Rule) (got state) {
-	err := catch(func() (err error) {
-		got, err = readState(tr.store)
-		return err
+// read returns the store's state. changed says whether the snapshot may have changed since the last read.
+//
+// The store may work in the background. So the snapshot is read after the log, which it must cover,
+// and before the ConfState, which must not be older.
+func (tr *trial) read(unreadable rule.Rule, changed bool) (got state) {
+	tr.must(unreadable, func() (err error) {
+		if got.entryLog, err = readLog(tr.store); err != nil {
+			return err
+		}
+		if got.asked = tr.asksSnapshot(got.start, changed); got.asked {
+			if got.snap, got.stale, err = awaitSnapshot(tr.store, got.start, tr.patience); err != nil {
+				return err
+			}
+		}
+		return got.readInitialState(tr.store)
 	})
-	if err != nil {
-		tr.require(breach(unreadable, "%v", err))
+	if got.asked && got.snapIndex() < got.start {
+		tr.patience = shortPatience
 	}
+	tr.start = got.start
 	return got
+}
+
+// asksSnapshot reports whether to call Snapshot of a store whose log begins after start. The core needs a
+// snapshot only if entries are compacted. But a program also loads a stored snapshot when it starts.
+func (tr *trial) asksSnapshot(start uint64, changed bool) bool {
+	if tr.onDemand { // each call may start a costly job
+		return start > 0 && (changed || start != tr.start)
+	}
+	return start > 0 || tr.maySnapshot
 }
 
 // checkStateMachine checks the data and the configuration from which a state machine would restart.
@@ -168,18 +250,11 @@ func (tr *trial) checkStateMachine(got state) {
 	if had := tr.createdData[index]; index > tr.saved.start && len(data) < len(had) && bytes.HasPrefix(had, data) {
 		tr.require(breach(tr.lost, "the snapshot at %d has the Data %s, but was created with %s", index, briefData(data), briefData(had)))
 	}
-	if equalOrEmpty(got.conf, got.snap.GetMetadata().GetConfState()) {
-		return
+	if commit := max(got.hard.GetCommit(), got.start); got.applied > commit {
+		tr.require(breach(rule.WriteOrder, "AppliedIndex is %d, but the commit index is only %d", got.applied, commit))
 	}
-	// A state machine on disk need not be at the index of the snapshot.
-	if s, ok := tr.store.(raft.AppliedStorage); ok {
-		applied, err := s.AppliedIndex()
-		if err == nil && applied != index {
-			return
-		}
-	}
-	tr.require(breach(rule.SnapshotMatchesIndex, "InitialState returns the ConfState {%v}, but the snapshot at %d has {%v}",
-		got.conf, index, got.snap.GetMetadata().GetConfState()))
+	tr.require(tr.saved.checkConfAtStart(got))
+	tr.saved.accept(got)
 }
 
 // shownCalls is the number of calls that a failure lists.
@@ -196,12 +271,45 @@ func (tr *trial) require(f *rule.Finding) {
 	}
 }
 
+// must calls the store in f. An error or a panic breaks the given rule.
+func (tr *trial) must(broken rule.Rule, f func() error) {
+	err := catch(f)
+	if errors.Is(err, errPanic) {
+		tr.store = nil // it may still hold its mutex, so Close could hang
+	}
+	if err != nil {
+		tr.require(breach(broken, "%v", err))
+	}
+}
+
+func (tr *trial) close() {
+	if c, ok := tr.store.(io.Closer); ok {
+		if err := catch(c.Close); err != nil {
+			tr.t.Errorf("Close fails: %v", err)
+		}
+	}
+}
+
+var errPanic = errors.New("panic")
+
 // catch turns a panic into an error. Many stores panic if their disk fails.
 func catch(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("panic: %v", p)
+			err = fmt.Errorf("%w in %s: %v", errPanic, panicSite(), p)
 		}
 	}()
 	return f()
+}
+
+// panicSite returns the place of the panic from which the caller recovers.
+func panicSite() string {
+	var callers [16]uintptr
+	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers[:])])
+	for {
+		frame, more := frames.Next()
+		if !more || !strings.HasPrefix(frame.Function, "runtime.") {
+			return fmt.Sprintf("%s:%d", filepath.Base(frame.File), frame.Line)
+		}
+	}
 }
