@@ -126,6 +126,9 @@ func (c *caller) compact() error {
 	if c.has("compacts beyond the snapshot") {
 		index, upTo = c.applied-1, c.applied
 	}
+	if c.has("a snapshot has a later state") {
+		index -= 3
+	}
 	if c.has("nil ConfState") {
 		conf = nil
 	}

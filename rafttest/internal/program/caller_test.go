@@ -84,6 +84,9 @@ func (c *caller) start(logger *slog.Logger) (err error) {
 	c.restore(snapshot)
 	cfg := &raft.Config{ID: c.ID, Storage: c.log, Applied: c.applied, Logger: logger, FollowerCommit: c.has("followers commit")}
 	cfg.BackgroundFetch = c.has("BackgroundFetch") || c.has("RawNode")
+	if c.has("own storage") { // Watch does not inspect its snapshot
+		cfg.Storage = struct{ raft.Storage }{c.log}
+	}
 	if c.has("no Applied") {
 		cfg.Applied = 0
 	}

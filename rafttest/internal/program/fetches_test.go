@@ -12,20 +12,6 @@ import (
 	"github.com/raft/raft/rafttest/internal/rule"
 )
 
-func TestProgramNamesADroppedFetch(t *testing.T) {
-	tier.LongWithRace(t)
-	for _, tt := range []struct{ quirk, want string }{
-		{"no TakeFetches", "TakeFetches was not called"},
-		{"drops some results", "Fetched has not got its result"},
-		{"drops failed results", `Fetch for member \d, but Fetched has not`},
-		{"drops results of earlier terms", "Fetch of entries to apply, but Fetched has not"},
-	} {
-		t.Run(tt.quirk, func(t *testing.T) {
-			assert.Regexp(t, tt.want, requireFound(t, callerWith(nil, "RawNode", tt.quirk), rule.FinishFetches))
-		})
-	}
-}
-
 func TestProgramPassesCallersThatFetch(t *testing.T) {
 	for _, tt := range []struct {
 		quirks   string
@@ -61,7 +47,7 @@ func TestProgramSlowsAReplay(t *testing.T) {
 	assert.Regexp(t, "the replay is late", requireFound(t, cfg, rule.Recovery))
 }
 
-// With the option, Watch reads neither entries nor snapshots while a member runs.
+// With the option, Watch reads no entries while a member runs.
 func TestProgramFindsOtherBugsOfCallersThatFetch(t *testing.T) {
 	tier.Long(t)
 	for quirk, want := range map[string]rule.Rule{
@@ -71,7 +57,7 @@ func TestProgramFindsOtherBugsOfCallersThatFetch(t *testing.T) {
 		"no ReportSnapshot":            rule.ReportSnapshots,
 	} {
 		t.Run(quirk, func(t *testing.T) {
-			cfg := callerWith(nil, quirk, "BackgroundFetch")
+			cfg := callerWith(nil, quirk, "BackgroundFetch", "own storage")
 			cfg.SyncTime = time.Millisecond
 			requireFound(t, cfg, want)
 		})

@@ -10,14 +10,14 @@ import (
 	"github.com/raft/raft/rafttest/internal/program"
 )
 
-// The twins are in TestProgramPassesCorrectCallers.
+// TestContractClaims has this bug for one size and seed. The twins are in TestProgramPassesCorrectCallers.
 func TestProgramFindsAMemberThatCannotAnswerANewLeader(t *testing.T) {
-	tier.LongWithRace(t)
-	for _, members := range tier.Size([]int{3}, []int{3, 4, 7}) {
+	tier.Long(t)
+	for _, members := range []int{3, 4, 7} {
 		t.Run(fmt.Sprint(members, " members"), func(t *testing.T) {
 			cfg := callerWith(nil, "sends only to known members")
 			cfg.Members = members
-			for _, seed := range tier.Seeds(tier.Size(1, 3)) {
+			for _, seed := range tier.Seeds(3) {
 				cfg.Seed = 2 * seed
 				want := fmt.Sprintf(`(?s)^rule Recovery.*Possible cause: rule DeliverEventually: member \d has missed the addition of member %d`, members+1)
 				assert.Regexp(t, want, program.Run(t, cfg).Failure, "seed %d", cfg.Seed)

@@ -43,35 +43,7 @@ func requireFound(t *testing.T, cfg program.Config, want rule.Rule) *program.Fai
 	return nil
 }
 
-// The tests of Watch and TestBeginnersMistakes plant bugs for the other rules.
-func TestProgramFindsBugs(t *testing.T) {
-	tier.LongWithRace(t)
-	for _, tt := range []struct {
-		quirks string
-		want   rule.Rule
-	}{
-		{"HardState first", rule.WriteOrder},
-		{"no vote", rule.KeepAcknowledged},
-		{"no sync at start", rule.SyncAtStart},
-		{"a joiner bootstraps", rule.SamePeers},
-		{"syncs only entries", rule.SyncBeforeAck},
-		{"no Advance", rule.AckEveryReady},
-		{"ignores Ready.Snapshot", rule.ApplyInOrder},
-		{"waits for a full queue", rule.KeepRunning},
-		{"proposes again", rule.ProposeOnce},
-		{"calls a timeout a drop", rule.ProposeOnce},
-		{"answers at once", rule.AnswerAfterApply},
-		{"numbers its requests", rule.AnswerAfterApply},
-		{"no WaitApplied", rule.ReadAfterIndex},
-		{"no ReadIndex, only the leader serves", rule.ReadAfterIndex},
-		{"expects whole messages", rule.DeliverEventually},
-		{"never reconnects", rule.DeliverEventually},
-	} {
-		t.Run(tt.quirks, func(t *testing.T) { requireFound(t, callerWith(nil, quirks(tt.quirks)...), tt.want) })
-	}
-}
-
-// These are the twins of the planted bugs.
+// These are the twins of the bugs in TestContractClaims.
 func TestProgramPassesCorrectCallers(t *testing.T) {
 	for _, tt := range []struct {
 		quirks   string
@@ -114,9 +86,10 @@ func (e *errorLog) logger() *slog.Logger {
 }
 
 // No common mistake with the core is silent. Each row names the cheapest tool that reports it.
+// TestContractClaims has the mistakes that need Program.
 func TestBeginnersMistakes(t *testing.T) {
 	tier.LongWithRace(t)
-	const core, storage, watch, faults = "the core's log", "a warning of raftlog", "Watch", "Program"
+	const core, storage, watch = "the core's log", "a warning of raftlog", "Watch"
 	for _, tt := range []struct{ mistake, quirks, reporter, report string }{
 		{"no Advance", "", core, "its first Ready has not been acknowledged"},
 		{"no ApplyConfChange", "", core, "acknowledged without ApplyConfChange"},
@@ -129,9 +102,6 @@ func TestBeginnersMistakes(t *testing.T) {
 		{"a worker calls Advance while the next Ready waits", "a worker", watch, "WriteBeforeAck"},
 		{"no HardState", "real files", watch, "KeepAcknowledged"},
 		{"reuses the buffer", "", watch, "ReadOnlyData"},
-		{"no Applied", "", faults, "ResumeAtApplied"},
-		{"compacts beyond the snapshot", "", faults, "CompactBehindSnapshot"},
-		{"no ReportSnapshot", "", faults, "ReportSnapshots"},
 	} {
 		t.Run(tt.mistake, func(t *testing.T) {
 			if race.Enabled && tt.report == "ReadOnlyData" {
@@ -147,8 +117,6 @@ func TestBeginnersMistakes(t *testing.T) {
 				assert.Contains(t, logged.String(), tt.report)
 			case watch:
 				assert.Equal(t, rule.Rule(tt.report), requireFound(t, watched, rule.Rule(tt.report)).Rule)
-			case faults:
-				requireFound(t, watched, rule.Rule(tt.report))
 			}
 		})
 	}
