@@ -74,6 +74,9 @@ func (n *rawNode) input(call func() error) error {
 	if !n.handling && n.rn.HasReady() {
 		rd, err := n.rn.Ready()
 		n.caller.Fail(err)
+		if n.caller.has("sends acks before the write") {
+			rd.Messages = append(rd.Messages, n.rn.TakeAcks()...)
+		}
 		n.handling = true
 		n.ready <- rd
 	}

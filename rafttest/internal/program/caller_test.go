@@ -30,7 +30,9 @@ type caller struct {
 	disk   *raftlog.Log
 	log    *raftlog.Group
 	// syncs lets quirks drop the syncs of the log.
-	syncs    *syncFilter
+	syncs *syncFilter
+	// sending is held during each transmission, if all peers share one sender.
+	sending  chan struct{}
 	queues   map[uint64]chan *raftpb.Message
 	ctx      context.Context
 	cancel   context.CancelFunc
@@ -53,6 +55,7 @@ func (c *caller) has(quirk string) bool { return slices.Contains(c.quirks, quirk
 func callerWith(logger *slog.Logger, quirks ...string) program.Config {
 	return program.Config{Workload: counters(), Seed: 2, Start: func(s program.Server) (program.Process, error) {
 		c := &caller{Server: s, quirks: quirks, queues: map[uint64]chan *raftpb.Message{}, counts: map[string]int{}}
+		c.sending = make(chan struct{}, 1)
 		process := program.Process{Do: c.do, Query: c.query, Add: c.add, Remove: c.remove, Closer: c}
 		if c.has("RawNode") {
 			process.Query = nil
@@ -146,7 +149,9 @@ func (c *caller) loop() {
 			if c.has("expects a replay within a tick") && c.applied < c.replayTo {
 				c.Fail(errors.New("the replay is late"))
 			}
-			c.node.Tick()
+			if !c.has("no ticks after a restart") || c.replayTo == 0 {
+				c.node.Tick()
+			}
 		case rd, ok := <-c.node.Ready():
 			if !ok {
 				return

@@ -64,6 +64,10 @@ func (c *caller) stream(queue chan *raftpb.Message) {
 
 // transmit returns the connection for the next message, or nil.
 func (c *caller) transmit(conn net.Conn, m *raftpb.Message) net.Conn {
+	if c.has("one sender for all peers") {
+		c.sending <- struct{}{}
+		defer func() { <-c.sending }()
+	}
 	if conn == nil {
 		var err error
 		if conn, err = c.Dial(c.ctx, fmt.Sprintf("member-%d:7000", m.To)); err != nil {

@@ -1,7 +1,9 @@
 package program_test
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 
@@ -10,15 +12,26 @@ import (
 	"github.com/raft/raft/rafttest/internal/simtest"
 )
 
+type plantedBug struct {
+	rule   rule.Rule
+	quirks string
+	// detail matches the report.
+	detail string
+}
+
+func (b plantedBug) find(t *testing.T, named rule.Rule) string {
+	cfg := callerWith(nil, quirks(b.quirks)...)
+	if strings.Contains(b.quirks, "slow syncs") {
+		cfg.SyncTime = 2 * time.Millisecond
+	}
+	report := requireFound(t, cfg, named).String()
+	assert.Regexp(t, b.detail, report)
+	return report
+}
+
 func TestContractClaims(t *testing.T) {
 	tier.LongWithRace(t)
-	var bugs []simtest.PlantedBug
-	for _, tt := range []struct {
-		rule   rule.Rule
-		quirks string
-		// detail matches the report.
-		detail string
-	}{
+	bugs := []plantedBug{
 		{rule.WriteOrder, "HardState first", ""},
 		{rule.KeepAcknowledged, "no vote", ""},
 		{rule.SyncAtStart, "no sync at start", ""},
@@ -44,12 +57,19 @@ func TestContractClaims(t *testing.T) {
 		{rule.DeliverEventually, "never reconnects", ""},
 		{rule.DeliverEventually, "sends only to known members", "has missed the addition of member 4"},
 		{rule.ReportSnapshots, "no ReportSnapshot", ""},
-	} {
-		bugs = append(bugs, simtest.PlantedBug{Rule: tt.rule, Name: tt.quirks, Find: func(t *testing.T, named rule.Rule) string {
-			report := requireFound(t, callerWith(nil, quirks(tt.quirks)...), named).String()
-			assert.Regexp(t, tt.detail, report)
-			return report
-		}})
 	}
-	simtest.CheckClaims(t, simtest.Program, bugs)
+	if tier.Full() { // further clauses of the same rules
+		bugs = append(bugs, []plantedBug{
+			{rule.ResumeAtApplied, "no Applied", "restarted with a snapshot at index"},
+			{rule.SyncBeforeAck, "RawNode, sends acks before the write, slow syncs", ""},
+			{rule.AckEveryReady, "no AckApply", "was asked to apply"},
+			{rule.KeepRunning, "no ticks after a restart", "gets no ticks"},
+			{rule.DeliverEventually, "one sender for all peers", ""},
+		}...)
+	}
+	var planted []simtest.PlantedBug
+	for _, bug := range bugs {
+		planted = append(planted, simtest.PlantedBug{Rule: bug.rule, Name: bug.quirks, Find: bug.find})
+	}
+	simtest.CheckClaims(t, simtest.Program, planted)
 }
