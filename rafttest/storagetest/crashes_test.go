@@ -39,7 +39,8 @@ func runCrashTests(t *testing.T, open func() Store) (failure string, skips []str
 	return failure, skips
 }
 
-func TestPlantedBugBreaksItsRule(t *testing.T) {
+func TestContractClaims(t *testing.T) {
+	var bugs []simtest.PlantedBug
 	for bug, want := range map[quirk]rule.Rule{
 		ignoresLoneVote:      rule.ReadBack,
 		keepsOldSuffix:       rule.ReadBack,
@@ -57,12 +58,13 @@ func TestPlantedBugBreaksItsRule(t *testing.T) {
 		losesCreatedSnapshot: rule.CompactBehindSnapshot,
 		refusesTornTail:      rule.Recovery,
 	} {
-		t.Run(string(bug), func(t *testing.T) {
+		bugs = append(bugs, simtest.PlantedBug{Rule: want, Name: string(bug), Find: func(t *testing.T, _ rule.Rule) string {
 			failure, _ := runCrashTests(t, func() Store { return newJournal(bug) })
-			require.Contains(t, failure, fmt.Sprintf("rule %s: ", want))
 			require.Contains(t, failure, "Fix: ")
-		})
+			return failure
+		}})
 	}
+	simtest.CheckClaims(t, simtest.Storagetest, bugs)
 }
 
 func TestCorrectTwinPasses(t *testing.T) {
