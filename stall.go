@@ -127,8 +127,8 @@ func (r *raft) rivalHeard(m *raftpb.Message, err error) {
 	}
 }
 
-// dropWithoutLeader returns the error for a proposal while no leader is known. A caller that ignores
-// this error waits for its command in vain, so the first drop of a series is also logged.
+// dropWithoutLeader returns the error for a proposal while no leader is known. A caller that
+// ignores this error waits for its command in vain, so the first drop of a series is also logged.
 func (r *raft) dropWithoutLeader() error {
 	err := dropped(DropNoLeader)
 	if r.cfg.Logger == silent {

@@ -9,8 +9,8 @@ import (
 )
 
 // Backlog holds the committed configuration changes that wait for a call of ApplyConfChange. A
-// caller may skip or edit changes, so Take finds the entry for which a call stands. No call searches
-// the backlog. The zero value is empty.
+// caller may skip or edit changes, so Take finds the entry for which a call stands. No call
+// searches the backlog. The zero value is empty.
 type Backlog struct {
 	// queue is in the order of the log. Its first change is not taken.
 	queue []waiting

@@ -93,8 +93,8 @@ type Observer interface {
 	FetchesTaken()
 	// Fetched gives Fetch.For of a result, before the member acts on it.
 	Fetched(member uint64)
-	// SnapshotRead gives the results of Storage.Snapshot, which the member has read or fetched for a
-	// follower.
+	// SnapshotRead gives the results of Storage.Snapshot, which the member has read or fetched for
+	// a follower.
 	SnapshotRead(snapshot *raftpb.Snapshot, err error)
 	// Stopped gives the fatal error of the member.
 	Stopped(err error)
