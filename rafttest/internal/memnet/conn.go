@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 )
 
@@ -25,22 +26,39 @@ const (
 type Conn struct {
 	owner   *Process
 	peer    *Conn
+	local   addr
 	changed sync.Cond
 	flow    Flow // of the incoming packets; only with Net.Shape
 
 	// incoming are the packets that this end has not read yet. They have `queued` bytes.
+	// A closed end keeps no packets, but still counts their bytes.
 	incoming []packet
 	queued   int
 	// delay is added to each new incoming packet. None arrives before heldUntil.
 	delay     time.Duration
 	heldUntil time.Time
+	reset     reset
 
 	readDeadline, writeDeadline time.Time
 
-	closed bool
+	writers writers
+	// writing is set while a Write waits for room. Later ones wait for that one, so that their bytes do not mix.
+	writing bool
+
+	// writeShut is set if this end has sent the end of its stream.
+	writeShut bool
+	// closed is set by Close, or by the death of the process. released is set only by Close.
+	closed, released bool
 	// vanished: this end was closed by a power failure, which the peer has not noticed.
 	vanished bool
 	broken   bool // Read and Write fail
+}
+
+// reset is the answer of a closed peer to bytes that it will never read. As in Linux, only one call fails
+// with ECONNRESET. After that, Read returns io.EOF, and Write fails with EPIPE.
+type reset struct {
+	arrives  time.Time // zero if none was sent
+	reported bool
 }
 
 // packet holds the bytes of one Write. A packet without bytes is the end of the stream.
@@ -51,8 +69,10 @@ type packet struct {
 	endsRead bool // see Delivery.Split
 }
 
-func (n *Net) newConn(owner *Process) *Conn {
-	c := &Conn{owner: owner}
+func (p packet) isDropped() bool { return p.dropped }
+
+func (n *Net) newConn(owner *Process, local addr) *Conn {
+	c := &Conn{owner: owner, local: local}
 	c.changed.L = &n.mu
 	n.conns[c] = struct{}{}
 	return c
@@ -65,20 +85,27 @@ func (c *Conn) lock() (unlock func()) {
 
 func (c *Conn) linked() bool { return c.owner.net.linked(c.owner.server, c.peer.owner.server) }
 
-// failure returns why this end cannot read or write now, or nil.
-func (c *Conn) failure(op string, deadline time.Time) error {
-	var err error
-	switch {
-	case c.closed:
-		err = net.ErrClosed
-	case c.broken:
-		err = errReset
-	case hasPassed(deadline):
-		err = os.ErrDeadlineExceeded
-	default:
-		return nil
+// opError wraps an error as package net does.
+func (c *Conn) opError(op string, err error) error {
+	if err == nil || err == io.EOF {
+		return err
 	}
-	return &net.OpError{Op: op, Net: "memory", Addr: c.RemoteAddr(), Err: err}
+	return &net.OpError{Op: op, Net: c.peer.local.Network(), Source: c.local, Addr: c.peer.local, Err: err}
+}
+
+// failure returns why this end can neither read nor write now, or nil.
+func (c *Conn) failure(op string, deadline time.Time) error {
+	switch {
+	case c.released:
+		return net.ErrClosed
+	case c.closed:
+		return killedConnError(op)
+	case hasPassed(deadline):
+		return os.ErrDeadlineExceeded
+	case c.broken:
+		return os.NewSyscallError(op, syscall.ECONNRESET)
+	}
+	return nil
 }
 
 // nextArrival returns when the first incoming packet can be read. It returns the zero time if there
@@ -88,6 +115,24 @@ func (c *Conn) nextArrival() time.Time {
 		return time.Time{}
 	}
 	return later(c.incoming[0].arrives, c.heldUntil)
+}
+
+// resetArrival is like nextArrival, for the reset.
+func (c *Conn) resetArrival() time.Time {
+	if c.reset.arrives.IsZero() || !c.linked() {
+		return time.Time{}
+	}
+	return later(c.reset.arrives, c.heldUntil)
+}
+
+func (c *Conn) isReset() bool { return c.reset.reported || hasPassed(c.resetArrival()) }
+
+// takeReset reports whether this call is the one that fails with ECONNRESET. None does after the end of the stream.
+func (c *Conn) takeReset() bool {
+	ended := c.peer.writeShut && !slices.ContainsFunc(c.incoming, packet.isDropped)
+	first := !c.reset.reported && !ended
+	c.reset.reported = true
+	return first
 }
 
 func later(a, b time.Time) time.Time {
@@ -102,77 +147,151 @@ func hasPassed(t time.Time) bool { return !t.IsZero() && !t.After(time.Now()) }
 // Read implements net.Conn.
 func (c *Conn) Read(b []byte) (n int, err error) {
 	defer c.lock()()
-	for {
-		if err := c.failure("read", c.readDeadline); err != nil {
-			return 0, err
-		}
-		next := c.nextArrival()
-		if hasPassed(next) {
-			break
-		}
-		waitUntil(&c.changed, c.readDeadline, next)
+	if len(b) == 0 && !c.released {
+		return 0, nil
 	}
-	if c.incoming[0].data == nil {
-		return 0, io.EOF
+	if err := c.awaitData(); err != nil {
+		return 0, c.opError("read", err)
 	}
-	for n < len(b) && hasPassed(c.nextArrival()) && c.incoming[0].data != nil {
+	for n < len(b) && c.hasData() {
 		first := &c.incoming[0]
 		copied := copy(b[n:], first.data)
 		n += copied
 		first.data = first.data[copied:]
 		endsRead := first.endsRead
 		if len(first.data) == 0 {
-			c.incoming = slices.Delete(c.incoming, 0, 1)
+			*first = packet{}
+			c.incoming = c.incoming[1:]
 		}
 		if endsRead {
 			break
 		}
 	}
-	if c.queued >= window {
+	c.queued -= n
+	if c.peer.writing {
 		c.peer.changed.Broadcast()
 	}
-	c.queued -= n
 	return n, nil
+}
+
+func (c *Conn) hasData() bool { return hasPassed(c.nextArrival()) && c.incoming[0].data != nil }
+
+// awaitData returns nil when bytes can be read.
+func (c *Conn) awaitData() error {
+	for {
+		if err := c.failure("read", c.readDeadline); err != nil {
+			return err
+		}
+		next := c.nextArrival()
+		switch {
+		case hasPassed(next) && c.incoming[0].data == nil:
+			return io.EOF
+		case c.hasData():
+			return nil
+		case c.isReset():
+			if c.takeReset() {
+				return os.NewSyscallError("read", syscall.ECONNRESET)
+			}
+			return io.EOF
+		}
+		waitUntil(&c.changed, c.readDeadline, next, c.resetArrival())
+	}
 }
 
 // Write implements net.Conn.
 func (c *Conn) Write(b []byte) (n int, err error) {
 	defer c.lock()()
-	for {
-		if err := c.failure("write", c.writeDeadline); err != nil || n == len(b) {
-			return n, err
-		}
-		// The peer's close is known here as soon as its end of the stream has arrived.
-		var endArrives time.Time
-		if c.peer.closed && !c.peer.vanished && c.linked() {
-			endArrives = later(c.incoming[len(c.incoming)-1].arrives, c.heldUntil)
-		}
-		room := window - c.peer.queued
-		switch {
-		case hasPassed(endArrives):
-			return n, &net.OpError{Op: "write", Net: "memory", Addr: c.RemoteAddr(), Err: errReset}
-		case room <= 0 || c.owner.net.choked && !c.linked():
-			waitUntil(&c.changed, c.writeDeadline, endArrives)
-		default:
-			piece := b[n:min(len(b), n+room)]
-			c.send(slices.Clone(piece))
-			n += len(piece)
-			if n == len(b) {
-				return n, nil
-			}
-		}
+	if c.owner.net.SpareMutexes {
+		c.writers.addCaller(c.isChoked() || len(b) > c.room())
 	}
+	for c.writing {
+		c.changed.Wait()
+	}
+	if c.isChoked() && c.writers.several {
+		c.broken = true
+		c.changed.Broadcast()
+	}
+	for {
+		if err := c.writeFailure(); err != nil {
+			return n, c.opError("write", err)
+		}
+		if size := min(len(b)-n, c.room()); size > 0 {
+			c.send(slices.Clone(b[n : n+size]))
+			n += size
+		}
+		if n == len(b) {
+			return n, nil
+		}
+		if !c.writing {
+			c.writing = true
+			defer c.admitNextWriter()
+		}
+		waitUntil(&c.changed, c.writeDeadline, c.resetArrival())
+	}
+}
+
+func (c *Conn) admitNextWriter() {
+	c.writing = false
+	c.changed.Broadcast()
+}
+
+func (c *Conn) writeFailure() error {
+	if err := c.failure("write", c.writeDeadline); err != nil {
+		return err
+	}
+	switch {
+	case c.isReset():
+		if c.takeReset() {
+			return os.NewSyscallError("write", syscall.ECONNRESET)
+		}
+		return errWriteAfterReset
+	case c.writeShut:
+		return os.NewSyscallError("write", syscall.EPIPE)
+	}
+	return nil
+}
+
+func (c *Conn) isChoked() bool { return c.owner.net.choked && !c.linked() }
+
+// room returns the number of bytes that Write may send now.
+func (c *Conn) room() int {
+	switch {
+	case c.writers.several:
+		return sharedWindow - c.peer.queued
+	case c.writers.repeats && c.isChoked():
+		return 0
+	}
+	return window - c.peer.queued
+}
+
+// way returns how a packet travels that is sent to this end now.
+func (c *Conn) way() Delivery {
+	way := c.owner.net.shape(c.flow)
+	way.Delay += c.delay
+	return way
+}
+
+// inOrder returns the time at which a packet that is due at t arrives at this end.
+func (c *Conn) inOrder(t time.Time) time.Time {
+	if len(c.incoming) == 0 {
+		return t
+	}
+	return later(t, c.incoming[len(c.incoming)-1].arrives)
 }
 
 func (c *Conn) send(data []byte) {
 	to, narrow := c.peer, c.owner.net.narrow
 	dropped := len(data) > mtu && (slices.Contains(narrow, c.Server()) || slices.Contains(narrow, to.Server()))
 	to.queued += len(data)
-	var way Delivery
-	if shape := c.owner.net.Shape; shape != nil {
-		way = shape(to.flow)
+	way := to.way()
+	arrives := time.Now().Add(way.Delay)
+	if to.closed {
+		if data != nil && !to.vanished {
+			to.sendReset(later(arrives, to.heldUntil))
+		}
+		return
 	}
-	arrives := time.Now().Add(to.delay + way.Delay)
+	arrives = to.inOrder(arrives)
 	if way.Split && len(data) >= 3 {
 		for _, size := range []int{1, len(data) / 2} {
 			to.incoming = append(to.incoming, packet{data: data[:size], arrives: arrives, dropped: dropped, endsRead: true})
@@ -183,9 +302,17 @@ func (c *Conn) send(data []byte) {
 	to.changed.Broadcast()
 }
 
+// sendReset resets the connection with a packet that leaves at the given time.
+func (c *Conn) sendReset(leaves time.Time) {
+	if to := c.peer; to.reset.arrives.IsZero() {
+		to.reset.arrives = to.inOrder(leaves.Add(to.way().Delay))
+		to.changed.Broadcast()
+	}
+}
+
 // retransmit lets the dropped packets arrive at the next retransmission of the first one.
 func (c *Conn) retransmit() {
-	first := slices.IndexFunc(c.incoming, func(p packet) bool { return p.dropped })
+	first := slices.IndexFunc(c.incoming, packet.isDropped)
 	if first < 0 {
 		return
 	}
@@ -198,32 +325,69 @@ func (c *Conn) retransmit() {
 }
 
 // finish sends the end of the stream.
-func (c *Conn) finish() { c.send(nil) }
+func (c *Conn) finish() {
+	if !c.writeShut {
+		c.writeShut = true
+		c.send(nil)
+	}
+}
 
-// Close implements net.Conn. The peer still gets the data that were written before.
+// Close implements net.Conn. The peer still gets the data that were written before. If this end has unread
+// data, the peer then gets a reset instead of the end of the stream.
 func (c *Conn) Close() error {
 	defer c.lock()()
-	c.close()
+	if c.released {
+		return c.opError("close", net.ErrClosed)
+	}
+	c.released = true
+	c.close(c.hasData())
 	return nil
 }
 
-func (c *Conn) close() {
+func (c *Conn) close(abort bool) {
 	if c.closed {
 		return
+	}
+	switch {
+	case c.vanished:
+	case abort:
+		c.sendReset(time.Now())
+	default:
+		c.hangUp()
 	}
 	c.closed, c.incoming = true, nil
 	delete(c.owner.net.conns, c)
 	c.changed.Broadcast()
-	if !c.vanished {
-		c.finish()
+}
+
+// hangUp ends the stream, and answers the bytes that are still under way with a reset.
+func (c *Conn) hangUp() {
+	c.finish()
+	if c.queued > 0 {
+		c.sendReset(later(time.Now(), c.nextArrival()))
 	}
 }
 
+// CloseWrite ends the stream to the peer, like the method of net.TCPConn.
+func (c *Conn) CloseWrite() error {
+	defer c.lock()()
+	bothEnded := c.writeShut && c.peer.writeShut
+	switch {
+	case c.released:
+		return c.opError("close", net.ErrClosed)
+	case c.closed || c.broken || c.isReset() || bothEnded:
+		return c.opError("close", os.NewSyscallError("shutdown", syscall.ENOTCONN))
+	}
+	c.finish()
+	c.changed.Broadcast()
+	return nil
+}
+
 // LocalAddr implements net.Conn.
-func (c *Conn) LocalAddr() net.Addr { return c.owner.Addr() }
+func (c *Conn) LocalAddr() net.Addr { return c.local }
 
 // RemoteAddr implements net.Conn.
-func (c *Conn) RemoteAddr() net.Addr { return c.peer.owner.Addr() }
+func (c *Conn) RemoteAddr() net.Addr { return c.peer.local }
 
 // SetDeadline implements net.Conn.
 func (c *Conn) SetDeadline(t time.Time) error {
@@ -239,15 +403,15 @@ func (c *Conn) SetWriteDeadline(t time.Time) error { return c.set(func() { c.wri
 // set makes a change, and lets waiting calls check it.
 func (c *Conn) set(change func()) error {
 	defer c.lock()()
-	if c.closed {
-		return net.ErrClosed
+	if c.released {
+		return c.opError("set", net.ErrClosed)
 	}
 	change()
 	c.changed.Broadcast()
 	return nil
 }
 
-// The following methods make faults. They do nothing to an end that is closed.
+// The following methods make faults. They do nothing after Close.
 
 // Peer returns the other end.
 func (c *Conn) Peer() *Conn { return c.peer }
@@ -256,7 +420,10 @@ func (c *Conn) Peer() *Conn { return c.peer }
 func (c *Conn) Server() uint64 { return c.owner.server }
 
 // IsOpen reports whether this end is not closed.
-func (c *Conn) IsOpen() bool { return c.set(func() {}) == nil }
+func (c *Conn) IsOpen() bool {
+	defer c.lock()()
+	return !c.closed
+}
 
 // Delay makes everything that is sent to this end from now on take d to arrive.
 func (c *Conn) Delay(d time.Duration) { _ = c.set(func() { c.delay = d }) }

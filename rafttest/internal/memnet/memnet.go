@@ -4,25 +4,23 @@
 package memnet
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
-)
-
-var (
-	errRefused = errors.New("connection refused")
-	errReset   = errors.New("connection reset by peer")
-	errKilled  = errors.New("the process was killed")
 )
 
 // Net is a network of servers, which have numbers. The zero Net is ready for use.
 type Net struct {
 	// Shape, if set, decides how each write travels. It must not call the Net. Set it before the first use.
 	Shape func(Flow) Delivery
+	// SpareMutexes avoids blocking the writers of a connection that several goroutines write to: see writers.
+	// Set it before the first use.
+	SpareMutexes bool
 
 	mu        sync.Mutex // guards the Net and all its processes, listeners and connections
 	listeners map[string]*Process
@@ -35,8 +33,10 @@ type Net struct {
 	narrow []uint64
 	// choked: see Choke.
 	choked bool
-	// dials are the calls of Dial that wait for a partition to end.
+	// dials are the calls of Dial that wait.
 	dials map[*sync.Cond]struct{}
+	// ports counts the ports that dials have taken.
+	ports int
 }
 
 // Flow is one direction of a connection.
@@ -54,7 +54,16 @@ type Delivery struct {
 	Split bool
 }
 
-// Choke makes writes across a partition wait, as if the buffers were full, until Heal is called.
+func (n *Net) shape(f Flow) Delivery {
+	if n.Shape == nil {
+		return Delivery{}
+	}
+	return n.Shape(f)
+}
+
+// Choke makes senders across a partition wait, until Heal is called. It needs SpareMutexes. If one goroutine
+// makes all writes of a connection, they wait as if the buffers were full. A connection with several
+// writers breaks instead, so that they wait for their next dial.
 func (n *Net) Choke() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -141,8 +150,9 @@ type Process struct {
 	address string
 	backlog []*Conn
 	changed sync.Cond
-	closed  bool // the listener is closed
-	killed  bool
+	// closed is set if the listener was closed, by Close or Kill. released is set only by Close.
+	closed, released bool
+	killed           bool
 }
 
 // Spawn returns a new process on a server. If the server has lost power before, the other ends of
@@ -158,7 +168,7 @@ func (n *Net) Spawn(server uint64) *Process {
 	for c := range n.conns {
 		if c.peer.owner.server == server && c.peer.vanished {
 			c.peer.vanished = false
-			c.peer.finish()
+			c.peer.hangUp()
 		}
 	}
 	p := &Process{net: n, server: server}
@@ -185,30 +195,38 @@ func (p *Process) Accept() (net.Conn, error) {
 		p.changed.Wait()
 	}
 	switch {
+	case p.released:
+		return nil, p.opError("accept", net.ErrClosed)
 	case p.killed:
-		return nil, errKilled
-	case p.closed:
-		return nil, net.ErrClosed
+		return nil, p.opError("accept", errKilled)
 	}
 	c := p.backlog[0]
 	p.backlog = p.backlog[1:]
 	return c, nil
 }
 
+func (p *Process) opError(op string, err error) error {
+	return &net.OpError{Op: op, Net: p.Addr().Network(), Addr: p.Addr(), Err: err}
+}
+
 // Addr implements net.Listener.
 func (p *Process) Addr() net.Addr { return addr(p.address) }
 
-// Close implements net.Listener. Accepted connections stay open.
+// Close implements net.Listener. Accepted connections stay open, and the others are reset.
 func (p *Process) Close() error {
 	p.net.mu.Lock()
 	defer p.net.mu.Unlock()
+	if p.released {
+		return p.opError("close", net.ErrClosed)
+	}
+	p.released = true
 	p.closeListener()
 	return nil
 }
 
 func (p *Process) closeListener() {
 	for _, c := range p.backlog {
-		c.close()
+		c.close(true)
 	}
 	p.closed, p.backlog = true, nil
 	p.changed.Broadcast()
@@ -223,7 +241,7 @@ func (p *Process) Kill(silently bool) {
 	for c := range p.net.conns {
 		if c.owner == p {
 			c.vanished = silently
-			c.close()
+			c.close(c.hasData() || slices.Contains(p.backlog, c))
 		}
 	}
 	p.closeListener()
@@ -231,7 +249,7 @@ func (p *Process) Kill(silently bool) {
 }
 
 // Dial connects to an address. The result is a *Conn. Across a partition, Dial waits until the
-// partition or ctx ends.
+// partition or ctx ends. A refusal takes a round trip, so a caller that dials again at once lets time pass.
 func (p *Process) Dial(ctx context.Context, address string) (net.Conn, error) {
 	n := p.net
 	waiting := sync.NewCond(&n.mu)
@@ -240,30 +258,53 @@ func (p *Process) Dial(ctx context.Context, address string) (net.Conn, error) {
 	defer n.mu.Unlock()
 	n.dials[waiting] = struct{}{}
 	defer delete(n.dials, waiting)
-	for {
-		var err error
-		switch to := n.listeners[address]; {
-		case p.killed:
-			err = errKilled
-		case ctx.Err() != nil:
-			err = ctx.Err()
-		case to != nil && !n.linked(p.server, to.server):
-			waiting.Wait()
-			continue
-		case to == nil || to.closed:
-			err = errRefused
-		default:
-			here, there := n.newConn(p), n.newConn(to)
-			here.peer, there.peer = there, here
-			if n.Shape != nil {
-				n.nameFlows(here, there)
-			}
-			to.backlog = append(to.backlog, there)
-			to.changed.Broadcast()
-			return here, nil
-		}
-		return nil, &net.OpError{Op: "dial", Net: "memory", Addr: addr(address), Err: err}
+
+	to := n.listeners[address]
+	for to != nil && !n.linked(p.server, to.server) && !p.killed && ctx.Err() == nil {
+		waiting.Wait()
+		to = n.listeners[address]
 	}
+	if to != nil && !to.closed && !p.killed && ctx.Err() == nil {
+		return p.connect(to), nil
+	}
+	refusal := errRefused
+	if p.killed {
+		refusal = errKilledDial
+	}
+	arrives := time.Now().Add(n.roundTrip(p.server, cmp.Or(to, p).server))
+	for !hasPassed(arrives) && ctx.Err() == nil {
+		waitUntil(waiting, arrives)
+	}
+	return nil, &net.OpError{Op: "dial", Net: addr(address).Network(), Addr: addr(address), Err: cmp.Or(ctx.Err(), refusal)}
+}
+
+func (n *Net) roundTrip(from, to uint64) time.Duration {
+	now := time.Now()
+	return n.shape(Flow{From: from, To: to, Opened: now}).Delay + n.shape(Flow{From: to, To: from, Opened: now}).Delay
+}
+
+func (p *Process) connect(to *Process) *Conn {
+	n := p.net
+	here, there := n.newConn(p, p.nextLocalAddr()), n.newConn(to, addr(to.address))
+	here.peer, there.peer = there, here
+	if n.Shape != nil {
+		n.nameFlows(here, there)
+	}
+	to.backlog = append(to.backlog, there)
+	to.changed.Broadcast()
+	return here
+}
+
+// nextLocalAddr returns the host of the process, with the next ephemeral port. If the address of the process
+// has no port, all its connections have that address.
+func (p *Process) nextLocalAddr() addr {
+	const firstPort, ports = 32768, 32768
+	host, _, err := net.SplitHostPort(p.address)
+	if err != nil {
+		return addr(p.address)
+	}
+	p.net.ports++
+	return addr(net.JoinHostPort(host, strconv.Itoa(firstPort+p.net.ports%ports)))
 }
 
 func (n *Net) nameFlows(here, there *Conn) {
@@ -298,6 +339,12 @@ func waitUntil(c *sync.Cond, times ...time.Time) {
 // addr implements net.Addr.
 type addr string
 
-func (addr) Network() string { return "memory" }
+// Network returns "tcp" if the address has a port.
+func (a addr) Network() string {
+	if _, _, err := net.SplitHostPort(string(a)); err != nil {
+		return "memory"
+	}
+	return "tcp"
+}
 
 func (a addr) String() string { return string(a) }

@@ -15,6 +15,9 @@ const addressFormat = "member-%d:7000"
 
 func addressOf(id uint64) string { return fmt.Sprintf(addressFormat, id) }
 
+// shortestDelay is the least time that bytes travel, in election timeouts.
+const shortestDelay = 0.002
+
 // network gives the connections their delays.
 type network struct {
 	memnet.Net
@@ -37,12 +40,13 @@ type slowLinks struct {
 func (n *network) start(c *clock) {
 	n.clock = c
 	n.Shape = n.shape
+	n.SpareMutexes = true
 }
 
 // shape delays most writes by about a 200th of the election timeout, and a few by much more. It splits some.
 func (n *network) shape(f memnet.Flow) (way memnet.Delivery) {
 	flow := n.clock.hash(sourceLink, f.From, f.To, uint64(f.Opened.Sub(n.clock.began)), uint64(f.Ordinal))
-	way.Delay = n.clock.units(0.002) + n.clock.draw(n.clock.units(0.004), flow)
+	way.Delay = n.clock.units(shortestDelay) + n.clock.draw(n.clock.units(0.004), flow)
 	luck := n.clock.noise(flow, 1) % 32
 	if luck == 0 {
 		way.Delay += n.clock.draw(n.clock.units(0.08), flow)
@@ -85,16 +89,41 @@ func (n *network) suspects(members int) []rule.Finding {
 type endpoint struct {
 	*memnet.Process
 	net *network
+	// listening ends when the listener is closed, but not at a crash.
+	listening     context.Context
+	stopListening context.CancelFunc
 }
 
-// Accept returns net.ErrClosed after a crash too, because a program may retry after any other error.
+func (n *network) spawn(id uint64) endpoint {
+	e := endpoint{Process: n.Spawn(id), net: n}
+	e.listening, e.stopListening = context.WithCancel(context.Background())
+	return e
+}
+
+// Accept fails only after Close, also if the process has crashed. Many programs exit when their listener fails.
 func (e endpoint) Accept() (net.Conn, error) {
 	e.net.accepting.Store(true)
-	conn, err := e.Process.Accept()
-	if err != nil {
-		return nil, net.ErrClosed
+	if conn, err := e.Process.Accept(); err == nil {
+		return conn, nil
 	}
-	return conn, nil
+	<-e.listening.Done()
+	return nil, &net.OpError{Op: "accept", Net: e.Addr().Network(), Addr: e.Addr(), Err: net.ErrClosed}
+}
+
+func (e endpoint) Close() error {
+	defer e.stopListening()
+	return e.Process.Close()
+}
+
+// awaitClose gives the program time to close the listener after a crash. A program may leave that to the
+// exit of its process. So Accept also fails when the result is called, or after a minute, in case
+// Process.Close waits for Accept.
+func (e endpoint) awaitClose() (exit func()) {
+	timer := time.AfterFunc(time.Minute, e.stopListening)
+	return func() {
+		timer.Stop()
+		e.stopListening()
+	}
 }
 
 func (e endpoint) dial(ctx context.Context, address string) (net.Conn, error) {

@@ -117,7 +117,7 @@ func (s *server) switchOff(how ending) {
 
 func (s *server) start(files *memfs.FS) *process {
 	r := s.run
-	p := &process{server: s, files: files, net: endpoint{Process: r.net.Spawn(s.id), net: &r.net}, started: time.Now()}
+	p := &process{server: s, files: files, net: r.net.spawn(s.id), started: time.Now()}
 	p.disk = newDisk(files, p.beforeDiskOp)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	s.check(p.net.Listen(addressOf(s.id)))
@@ -172,6 +172,7 @@ func (p *process) Crashed() bool { return p.crashed.Load() }
 // close ends a crashed process. It first lets the calls return, whose contexts are cancelled.
 func (p *process) close() {
 	s, r := p.server, p.server.run
+	defer p.net.awaitClose()()
 	for range 100 {
 		time.Sleep(r.clock.draw(r.clock.units(0.02), sourceServer, s.id))
 		if p.calls.Load() == 0 {

@@ -1,0 +1,79 @@
+package program_test
+
+import (
+	"context"
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/rafttest/internal/program"
+)
+
+// idle returns a cluster of one without Raft. Each process calls start, and its Close calls the result.
+func idle(start func(program.Server) (stop func())) program.Config {
+	workload := counters()
+	workload.Model.Step = nil
+	return program.Config{Members: 1, Workload: workload, Start: func(s program.Server) (program.Process, error) {
+		stop := start(s)
+		return program.Process{
+			Do:     func(context.Context, []byte) ([]byte, error) { return nil, nil },
+			Closer: closerFunc(func() error { stop(); return nil }),
+		}, nil
+	}}
+}
+
+func TestCrashDoesNotFailAccept(t *testing.T) {
+	for _, tt := range []struct {
+		name          string
+		closes, waits bool
+		takes         time.Duration
+	}{
+		{name: "Close closes the listener", closes: true, waits: true},
+		{name: "Close is slow", closes: true, waits: true, takes: 30 * time.Second},
+		{name: "Close leaves the listener open"},
+		{name: "Close only waits for Accept", waits: true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			result := program.Run(t, idle(func(s program.Server) func() {
+				var stopping atomic.Bool
+				var accepting sync.WaitGroup
+				accepting.Go(func() {
+					_, err := s.Listener.Accept()
+					assert.ErrorIs(t, err, net.ErrClosed)
+					assert.True(t, stopping.Load(), "Accept has failed too early")
+				})
+				return func() {
+					time.Sleep(tt.takes)
+					stopping.Store(true)
+					if tt.closes {
+						assert.NoError(t, s.Listener.Close())
+					}
+					if tt.waits {
+						accepting.Wait()
+					}
+				}
+			}))
+			require.Nil(t, result.Failure)
+			require.Positive(t, result.Crashes)
+		})
+	}
+}
+
+func TestRedialWithoutAPauseLetsTimePass(t *testing.T) {
+	result := program.Run(t, idle(func(s program.Server) func() {
+		ctx, cancel := context.WithCancel(context.Background())
+		go func() {
+			for ctx.Err() == nil {
+				_, err := s.Dial(ctx, "member-9:7000")
+				assert.Error(t, err)
+			}
+		}()
+		return cancel
+	}))
+	require.Nil(t, result.Failure)
+}
