@@ -37,6 +37,8 @@ func Run(t *testing.T, cfg Config) Result {
 	var bubble atomic.Value
 	bubble.Store("none")
 	ended := make(chan struct{})
+	// A bubble begins in the year 2000, when no certificate of today is valid.
+	today := time.Now().Truncate(time.Second).Add(time.Second)
 	go func() {
 		defer close(ended)
 		defer func() {
@@ -47,6 +49,7 @@ func Run(t *testing.T, cfg Config) Result {
 		}()
 		synctest.Test(t, func(*testing.T) {
 			bubble.Store(currentGoroutine().bubble)
+			time.Sleep(time.Until(today))
 			r.drive()
 		})
 	}()
@@ -80,6 +83,7 @@ func (r *run) startBeats() (stop func()) {
 func (r *run) awaitEnd(ended <-chan struct{}, bubble *atomic.Value) {
 	var beats int64
 	var looks, blocked int
+	var busy samples
 	for {
 		select {
 		case <-ended:
@@ -87,7 +91,7 @@ func (r *run) awaitEnd(ended <-chan struct{}, bubble *atomic.Value) {
 		case <-time.After(lookEvery):
 		}
 		if now := r.beats.Load(); now != beats {
-			beats, looks, blocked = now, 0, 0
+			beats, looks, blocked, busy = now, 0, 0, nil
 			continue
 		}
 		culprits := slices.DeleteFunc(goroutinesOf(bubble.Load().(string)), goroutine.letsTimePass)
@@ -96,10 +100,17 @@ func (r *run) awaitEnd(ended <-chan struct{}, bubble *atomic.Value) {
 		if len(culprits) == 0 || slices.ContainsFunc(culprits, goroutine.isBusy) {
 			blocked = 0
 		}
-		if blocked >= looksIfBlocked || looks >= looksIfBusy {
-			r.journal.fail(rule.VirtualTime.Findingf("virtual time stands still, because of:%s\n  Fix: %s", describeGoroutines(culprits), r.remedyFor(culprits)), nil)
-			return
+		// A loop that never sleeps may wait for other goroutines most of the time, so one look can miss it.
+		busy.add(culprits)
+		switch {
+		case blocked >= looksIfBlocked:
+		case looks >= looksIfBusy:
+			culprits = append(busy.ranked(), slices.DeleteFunc(culprits, goroutine.isBusy)...)
+		default:
+			continue
 		}
+		r.journal.fail(rule.VirtualTime.Findingf("virtual time stands still, because of:%s\n  Fix: %s", describeGoroutines(culprits), r.remedyFor(culprits)), nil)
+		return
 	}
 }
 

@@ -11,6 +11,8 @@
 //	recovery_test.go  what the databases do after a failed sync, and with corrupt data
 //	program_test.go   runs each pairing under rafttest.Program
 //	bugs_test.go      typical mistakes, and the rules that they break
+//	http2_test.go     runs HTTP/2 and TLS there
+//	conn_test.go      checks the simulated connections with golang.org/x/net/nettest
 //
 // It is a module of its own, so that the library gains no dependency. In its directory, run:
 //
