@@ -27,6 +27,7 @@ import (
 //
 // The members run in a bubble of package testing/synctest, where time passes only while all goroutines wait for
 // channels or timers. So they must not use real sockets, or wait for a mutex whose holder waits for time to pass.
+// The clock of each run starts at the real date, so that certificates are valid.
 //
 // [The manual]: https://github.com/raft/raft/blob/main/docs/core/testing.md
 type Program struct {
@@ -43,6 +44,7 @@ type Program struct {
 	// another goroutine waits for that mutex.
 	SyncTime time.Duration
 	// Timeout is the longest time that a call of a Process may take. Some clients give up sooner.
+	// It must allow a round trip between members, and be at most 30 minutes. Long ones make runs slow.
 	// Default: six election timeouts.
 	Timeout time.Duration
 	// Workload defines the requests that clients send, and the model that checks the responses. By
@@ -68,9 +70,11 @@ type Server struct {
 	// Join is true if this member will be added to an existing cluster with Process.Add. Such a member must
 	// not bootstrap a cluster.
 	Join bool
-	// Listener accepts the connections to this member's address.
+	// Listener accepts the connections to this member's address. A crash does not make Accept fail: it
+	// waits until the listener is closed, which Process.Close should do.
 	Listener net.Listener
-	// Dial connects to another member. Connections behave like those of TCP.
+	// Dial connects to another member. Connections behave like those of TCP on Linux: they have CloseWrite, and
+	// their errors match those of package syscall. The manual's limits list the differences.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// FS is the server's disk. A power failure loses some or all of its unsynced data, including names
 	// whose directory was not synced. Its files also have the method Truncate(int64) error.
@@ -156,12 +160,10 @@ func (p Program) problem(n int) string {
 		return fmt.Sprintf("%d runs would test nothing", n)
 	case p.Members < 0 || p.Members > maxProgramMembers:
 		return fmt.Sprintf("Program.Members is %d, but must be from 1 to %d", p.Members, maxProgramMembers)
-	case p.SyncTime < 0 || p.Timeout < 0:
-		return "Program.SyncTime and Program.Timeout must not be negative"
 	case p.Workload != nil && p.Workload.Model.Step != nil && p.Workload.Model.Init == nil:
 		return "the Workload's Model has a Step, but no Init"
 	}
-	return ""
+	return p.config(p.Seed).TimeProblem()
 }
 
 func (p Program) config(seed uint64) program.Config {

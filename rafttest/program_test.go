@@ -1,8 +1,10 @@
 package rafttest
 
 import (
+	"math"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 
@@ -23,6 +25,12 @@ func TestProgramRefusesWrongFields(t *testing.T) {
 		{Program{Start: start}, 0, "would test nothing"},
 		{Program{Start: start, Members: 10}, 1, "from 1 to 9"},
 		{Program{Start: start, Timeout: -1}, 1, "negative"},
+		{Program{Start: start, Timeout: 30 * time.Minute}, 1, "^$"},
+		{Program{Start: start, Timeout: time.Hour}, 1, "Timeout is 1h0m0s, but must be at most 30m"},
+		{Program{Start: start, Timeout: math.MaxInt64}, 1, "at most 30m"},
+		{Program{Start: start, SyncTime: math.MaxInt64}, 1, "SyncTime .* at most 30m"},
+		{Program{Start: start, Timeout: 5000}, 1, "Timeout is 5µs, but must be at least 400µs"},
+		{Program{Start: start, Timeout: 5000, Members: 1}, 1, "^$"},
 	} {
 		assert.Regexp(t, tt.want, tt.program.problem(tt.runs))
 	}

@@ -2,6 +2,7 @@ package program
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
@@ -15,6 +16,8 @@ import (
 type clock struct {
 	seed  uint64
 	began time.Time
+	// timeout is Config.Timeout.
+	timeout time.Duration
 	// unit is the program's election timeout. The lengths of all faults are multiples of it.
 	unit atomic.Int64
 }
@@ -29,8 +32,40 @@ const (
 	sourceFetch
 )
 
-func (c *clock) start(seed uint64) {
+const (
+	// shortestUnit is the least election timeout that a run assumes.
+	shortestUnit = 100 * time.Millisecond
+	// longestWait limits Config.Timeout and Config.SyncTime. A run simulates each tick of each such wait.
+	longestWait = 30 * time.Minute
+)
+
+// TimeProblem says why no program can pass with the times of a Config. It is empty if one can.
+func (cfg Config) TimeProblem() string {
+	switch {
+	case cfg.SyncTime < 0 || cfg.Timeout < 0:
+		return "Program.SyncTime and Program.Timeout must not be negative"
+	case cfg.SyncTime > longestWait:
+		return fmt.Sprintf("Program.SyncTime is %v, but must be at most %v: a few milliseconds are enough", cfg.SyncTime, longestWait)
+	case cfg.Timeout > longestWait:
+		return fmt.Sprintf("Program.Timeout is %v, but must be at most %v: a run simulates each tick while a call waits. "+
+			"Leave it at 0 for six election timeouts", cfg.Timeout, longestWait)
+	}
+	return cfg.shortTimeout(shortestUnit)
+}
+
+// shortTimeout says so if no write can be replicated within the Timeout, given the election timeout.
+func (cfg Config) shortTimeout(unit time.Duration) string {
+	roundTrip := time.Duration(2 * shortestDelay * float64(unit))
+	if cfg.Timeout == 0 || cfg.Timeout >= roundTrip || cfg.Members == 1 {
+		return ""
+	}
+	return fmt.Sprintf("Program.Timeout is %v, but must be at least %v: no round trip between two members is faster. "+
+		"Leave it at 0 for six election timeouts", cfg.Timeout, roundTrip)
+}
+
+func (c *clock) start(seed uint64, timeout time.Duration) {
 	c.seed = seed
+	c.timeout = timeout
 	c.began = time.Now()
 	c.unit.Store(int64(time.Second))
 }
@@ -40,7 +75,8 @@ func (c *clock) now() time.Duration { return time.Since(c.began) }
 func (c *clock) units(n float64) time.Duration { return time.Duration(n * float64(c.unit.Load())) }
 
 // patience is how long the run waits for something that must happen. gRPC may pause for two minutes before it reconnects.
-func (c *clock) patience() time.Duration { return max(3*time.Minute, c.units(100)) }
+// A correct program may lose a call, so there must be time for several.
+func (c *clock) patience() time.Duration { return max(3*time.Minute, c.units(100), 8*c.timeout) }
 
 func (c *clock) hash(source ...uint64) uint64 {
 	h := c.seed

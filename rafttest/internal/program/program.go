@@ -186,7 +186,7 @@ func newRun(cfg Config, root string) *run {
 // drive performs the run inside its bubble.
 func (r *run) drive() {
 	r.ctx, r.cancel = context.WithCancel(context.Background())
-	r.clock.start(r.Seed)
+	r.clock.start(r.Seed, r.Timeout)
 	r.net.start(&r.clock)
 	r.rand = r.clock.stream(sourceDriver)
 	defer r.startBeats()()

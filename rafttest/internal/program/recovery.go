@@ -38,6 +38,9 @@ func (r *run) warmUp() {
 		}
 	}
 	r.measureElectionTimeout(first)
+	if problem := r.shortTimeout(r.clock.units(1)); problem != "" {
+		r.fail(rule.Setup.Findingf("%s", problem))
+	}
 	if r.journal.result().Crashes > 0 {
 		r.requireProgress(rule.Recovery, "after a crash during the bootstrap", nil)
 	} else {
@@ -73,8 +76,7 @@ func (r *run) measureElectionTimeout(s *server) {
 	}
 	status := s.status()
 	tick := time.Since(s.process.Load().started) / time.Duration(max(1, status.Ticks))
-	const step = 100 * time.Millisecond
-	r.clock.unit.Store(int64(max(step, (tick * time.Duration(status.ElectionTick)).Round(step))))
+	r.clock.unit.Store(int64(max(shortestUnit, (tick * time.Duration(status.ElectionTick)).Round(shortestUnit))))
 }
 
 // endFaults repairs the network and the disks, and lets all members start.
