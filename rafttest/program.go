@@ -56,7 +56,30 @@ type Program struct {
 	Workload *Workload
 	// Seed is the seed of the first run.
 	Seed uint64
+	// ExtraFaults adds faults that ask more of a program than the default ones.
+	ExtraFaults ProgramFaults
+	// Only limits each run to some of its episodes, to repeat a failure quickly. Copy the value from that failure.
+	// Remove it after the fix: the test leaves out all other faults while it is set.
+	Only string
 }
+
+// ProgramFaults is a set of optional faults of a [Program]. Combine them with |.
+type ProgramFaults uint
+
+// The optional faults.
+const (
+	// DiskErrors lets single operations of Server.FS fail, and fills the disk.
+	DiskErrors = ProgramFaults(program.DiskErrors)
+
+	// FatalSyncs lets a sync on Server.FS fail, and kills the member before it sees the error.
+	FatalSyncs = ProgramFaults(program.FatalSyncs)
+
+	// SilentConnections lets open connections deliver nothing more, without an error.
+	SilentConnections = ProgramFaults(program.SilentConnections)
+
+	// FlippedBits corrupts a file of a member that is down.
+	FlippedBits = ProgramFaults(program.FlippedBits)
+)
 
 // Server is the simulated environment of one member of a [Program]. The member must use nothing else
 // to store data, and to reach other members.
@@ -119,8 +142,8 @@ type Process struct {
 
 const maxProgramMembers = 9
 
-// Check performs n runs, with consecutive seeds. At the first failure, it ends the test with the seed, the broken rule
-// and the last events. A run in which no write succeeds is a failure too.
+// Check performs n runs, with consecutive seeds. At the first failure, it looks for the fewest episodes that break the same
+// rule. Then it ends the test with that rule, the last events, and the values of Seed and Only that repeat them. A run in which no write succeeds is a failure too.
 //
 // Check logs what it has tested and what it could not, which go test -v shows. Do not call it inside synctest.Test.
 func (p Program) Check(t *testing.T, n int) {
@@ -137,7 +160,7 @@ func (p Program) Check(t *testing.T, n int) {
 		}
 		result := program.Run(t, p.config(seed))
 		if result.Failure != nil {
-			t.Fatalf("rafttest: seed %d: %v\nTo repeat the faults, set Program.Seed to %d. The rules: %s", seed, result.Failure, seed, rule.Manual)
+			failShortened(t, p.config(seed), result.Failure)
 		}
 		total.Add(result.Coverage)
 	}
@@ -152,6 +175,19 @@ func (p Program) Check(t *testing.T, n int) {
 	}
 }
 
+func failShortened(t *testing.T, cfg program.Config, f *program.Failure) {
+	t.Helper()
+	if program.CanShrink(cfg, f) {
+		t.Logf("rafttest: seed %d has failed after %d events; looking for a shorter run", cfg.Seed, f.Events())
+	}
+	cfg, f = program.Shrink(t, cfg, f)
+	only := ""
+	if cfg.Only != "" {
+		only = fmt.Sprintf(", and Program.Only to %q", cfg.Only)
+	}
+	t.Fatalf("rafttest: seed %d: %v\nTo repeat the faults, set Program.Seed to %d%s. The rules: %s", cfg.Seed, f, cfg.Seed, only, rule.Manual)
+}
+
 func (p Program) problem(n int) string {
 	switch {
 	case p.Start == nil:
@@ -162,6 +198,11 @@ func (p Program) problem(n int) string {
 		return fmt.Sprintf("Program.Members is %d, but must be from 1 to %d", p.Members, maxProgramMembers)
 	case p.Workload != nil && p.Workload.Model.Step != nil && p.Workload.Model.Init == nil:
 		return "the Workload's Model has a Step, but no Init"
+	case program.Faults(p.ExtraFaults)&^program.AllFaults != 0:
+		return fmt.Sprintf("Program.ExtraFaults is %d, but must be a part of %v", p.ExtraFaults, program.AllFaults)
+	}
+	if err := p.config(p.Seed).CheckOnly(); err != nil {
+		return fmt.Sprintf("Program.Only: %v", err)
 	}
 	return p.config(p.Seed).TimeProblem()
 }
@@ -171,5 +212,8 @@ func (p Program) config(seed uint64) program.Config {
 		process, err := p.Start(Server(s))
 		return program.Process(process), err
 	}
-	return program.Config{Start: start, Members: p.Members, SyncTime: p.SyncTime, Timeout: p.Timeout, Workload: p.Workload, Seed: seed}
+	return program.Config{
+		Start: start, Members: p.Members, SyncTime: p.SyncTime, Timeout: p.Timeout, Workload: p.Workload, Seed: seed,
+		ExtraFaults: program.Faults(p.ExtraFaults), Only: p.Only,
+	}
 }

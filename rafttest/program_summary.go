@@ -26,6 +26,12 @@ func (g *gaps) add(missing bool, format string, args ...any) {
 
 // untested returns the gaps of n runs. It names no gap that follows from another one.
 func (p Program) untested(c program.Coverage, n int) (g gaps) {
+	if p.Only != "" {
+		g.add(true, "all episodes but %q, because Program.Only is set; remove it once the bug is fixed", p.Only)
+		return g
+	}
+	off := program.AllFaults &^ program.Faults(p.ExtraFaults)
+	g.add(off != 0, "the optional faults %v, because Program.ExtraFaults leaves them off", off)
 	if c.Watched == 0 {
 		g.add(true, "the contract, slow reads, and faults that are timed to votes, writes, snapshots or a new leader, because Start does not call Server.Watch")
 	} else {

@@ -24,6 +24,10 @@ func TestProgramRefusesWrongFields(t *testing.T) {
 		{Program{}, 1, "Start is nil"},
 		{Program{Start: start}, 0, "would test nothing"},
 		{Program{Start: start, Members: 10}, 1, "from 1 to 9"},
+		{Program{Start: start, ExtraFaults: 1 << 9}, 1, "must be a part of DiskErrors . FatalSyncs"},
+		{Program{Start: start, Only: `"CrashAll, quiet".`}, 1, "^$"},
+		{Program{Start: start, Only: "crashAl"}, 1, `no episode "crashAl".* crashAll`},
+		{Program{Start: start, Only: " "}, 1, "leave it empty"},
 		{Program{Start: start, Timeout: -1}, 1, "negative"},
 		{Program{Start: start, Timeout: 30 * time.Minute}, 1, "^$"},
 		{Program{Start: start, Timeout: time.Hour}, 1, "Timeout is 1h0m0s, but must be at most 30m"},
@@ -43,6 +47,8 @@ func TestProgramSaysWhatItHasNotTested(t *testing.T) {
 		edit func(*Program, *coverage)
 	}{
 		{"", func(*Program, *coverage) {}},
+		{"the optional faults FatalSyncs . FlippedBits,", func(p *Program, _ *coverage) { p.ExtraFaults = DiskErrors | SilentConnections }},
+		{`all episodes but "slowDown"`, func(p *Program, c *coverage) { p.Only, c.Snapshots = "slowDown", 0 }},
 		{"the contract", func(_ *Program, c *coverage) { c.Watched, c.Compacted, c.FollowerWrites, c.NewLeaders = 0, 0, 0, 0 }},
 		{"snapshots and compaction", func(_ *Program, c *coverage) { c.Compacted, c.CompactedStarts, c.Snapshots = 0, 0, 0 }},
 		{"snapshots from the leader", func(_ *Program, c *coverage) { c.Snapshots, c.CatchUpSnapshots = 0, 0 }},
@@ -75,7 +81,7 @@ func TestProgramSaysWhatItHasNotTested(t *testing.T) {
 		var total coverage
 		total.Add(run)
 		total.Add(run)
-		p := Program{SyncTime: 1, Workload: &Workload{}}
+		p := Program{SyncTime: 1, Workload: &Workload{}, ExtraFaults: ProgramFaults(program.AllFaults)}
 		tt.edit(&p, &total)
 		got := strings.Join(p.untested(total, 2), "\n")
 		assert.Regexp(t, "^"+tt.want+".*$", got)

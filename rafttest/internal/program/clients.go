@@ -102,6 +102,9 @@ func (r *run) writeAndReadBack(s *server, all []*server, timeout time.Duration) 
 // startClients gives each member two clients. One waits long enough to see the end of most faults.
 // The other gives up early, so that calls keep coming.
 func (r *run) startClients() (stop func()) {
+	if r.plan.quiet {
+		return func() {}
+	}
 	ctx, stop := context.WithCancel(r.ctx)
 	all := slices.Clone(r.servers)
 	for _, s := range all {

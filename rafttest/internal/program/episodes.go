@@ -12,26 +12,6 @@ import (
 	"github.com/raft/raft/rafttest/internal/watch"
 )
 
-// episodes are the faults of each run, which performs them in a random order. Each begins with a healthy cluster.
-var episodes = []func(*run){
-	(*run).crashAll,
-	(*run).crashVoter,
-	(*run).orphanProposals,
-	(*run).interruptWrites,
-	(*run).interruptRealWrites,
-	(*run).interruptCompaction,
-	(*run).deposeLeader,
-	(*run).deposeLeader,
-	(*run).slowDown,
-	(*run).breakConnections,
-	(*run).splitWrites,
-	(*run).mixFaults,
-	(*run).loseMinority,
-	(*run).installSnapshot,
-	(*run).interruptSnapshots,
-	(*run).replaceMember,
-}
-
 func pick[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
 
 func (r *run) anyServer() *server { return pick(r.rand, r.servers...) }
@@ -199,12 +179,9 @@ func (r *run) interruptRealWrites() {
 	}
 }
 
-// interruptBootstrap kills a member that has saved its first entries, but has not applied them. It does so only for
-// odd seeds, so that the first run of a wrong setup fails without any fault.
+// interruptBootstrap kills a member that has saved its first entries, but has not applied them.
 func (r *run) interruptBootstrap() {
-	if r.Seed%2 == 1 {
-		r.traps.set(onEvent(watch.AppliesChange).on(r.anyServer()), crashing(killed))
-	}
+	r.traps.set(onEvent(watch.AppliesChange).on(r.anyServer()), crashing(killed))
 }
 
 // interruptCompaction crashes members during work on their disks that no Ready has asked for.

@@ -11,3 +11,8 @@ func Hurry(t *testing.T) {
 	lookEvery = 10 * time.Millisecond
 	t.Cleanup(func() { lookEvery = usual })
 }
+
+// DefaultEpisodes returns the names of the episodes that need no optional fault.
+func DefaultEpisodes() string {
+	return plan{interruptsBootstrap: true, order: episodesWith(0)}.String()
+}

@@ -21,6 +21,7 @@ func (r *run) judge() Result {
 	}
 	if result.Failure != nil {
 		result.Failure.legend = r.ids.legend()
+		result.Failure.notePlan(r.plan)
 	}
 	return result
 }
@@ -44,7 +45,7 @@ func (r *run) explain(verdict cluster.Verdict) *Failure {
 	f := rule.Linearizability.Findingf("the history is not linearizable: "+
 		"a single server could not have given these answers.%s", verdict.Explanation)
 	if verdict.Wrong == nil {
-		return newFailure(f, nil, nil)
+		return newFailure(f, nil, r.journal.events)
 	}
 	when := verdict.Wrong.Metadata.(*circumstances)
 	isRead := verdict.Wrong.Input.(cluster.Operation).Read

@@ -19,10 +19,12 @@
 //	history.go   their record
 //	judge.go     checks their answers
 //	traps.go     faults that wait for a moment
+//	plan.go      the table of episodes, and those of one run
 //	episodes.go  the faults; snapshots.go and members.go have more
 //	fetches.go   slow reads
 //	recovery.go  the check after each episode
 //	coverage.go  counts what a run has tested
+//	shrink.go    looks for a shorter run with the same failure
 //	report.go    the timeline, and the text of a failure
 package program
 
@@ -51,6 +53,9 @@ type Config struct {
 	Timeout  time.Duration
 	Workload *cluster.Workload
 	Seed     uint64
+
+	ExtraFaults Faults
+	Only        string
 }
 
 // Server is rafttest.Server.
@@ -167,6 +172,9 @@ type run struct {
 	sampler sampler
 	journal journal
 
+	// plan does not change after the start.
+	plan plan
+
 	// Only the driver uses these.
 	rand *rand.Rand
 	// servers are those that belong to the cluster, by ascending Server.ID.
@@ -189,6 +197,7 @@ func (r *run) drive() {
 	r.clock.start(r.Seed, r.Timeout)
 	r.net.start(&r.clock)
 	r.rand = r.clock.stream(sourceDriver)
+	r.plan = r.choosePlan()
 	defer r.startBeats()()
 
 	initial := map[uint64]string{}
@@ -198,15 +207,20 @@ func (r *run) drive() {
 	for id := range uint64(r.Members) {
 		r.addServer(id+1, initial, false)
 	}
-	r.interruptBootstrap()
+	if r.plan.interruptsBootstrap {
+		r.interruptBootstrap()
+	}
 	r.warmUp()
-	r.traps.allowProbes()
-	for _, i := range r.rand.Perm(len(episodes)) {
+	if r.plan.probesSyncs {
+		r.traps.allowProbes()
+	}
+	for _, i := range r.plan.order {
 		if r.ctx.Err() == nil {
 			r.rand = r.clock.stream(sourceDriver, uint64(i))
 			r.perform(episodes[i])
 		}
 	}
+	r.pause(0.01) // so that the shutdowns do not seem to precede the last answer
 	r.cancel()
 	r.net.heal()
 	r.goroutines.Wait()
@@ -214,11 +228,12 @@ func (r *run) drive() {
 }
 
 // perform runs an episode while clients call, and checks its consequences.
-func (r *run) perform(episode func(*run)) {
+func (r *run) perform(e episode) {
 	r.clock.sleepToSlot(r.ctx, r.clock.units(1), sourceDriver)
+	r.noteEpisode(e)
 	r.stopClients = r.startClients()
 	r.slowReads.Store(true)
-	episode(r)
+	e.perform(r)
 	r.endFaults()
 	r.pause(0.25)
 	r.requireRecovery()

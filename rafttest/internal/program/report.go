@@ -12,8 +12,10 @@ import (
 
 // These limits keep a failure within one screen.
 const (
-	shownEvents   = 8
-	shownSuspects = 2
+	shownEvents = 8
+	// shownOfShortened is the limit for a run that Shrink has found.
+	shownOfShortened = 20
+	shownSuspects    = 2
 )
 
 // Failure is the first thing that went wrong in a run.
@@ -23,11 +25,16 @@ type Failure struct {
 	Suspects []rule.Finding
 	timeline []event
 	legend   string
+	// begun is the part of the plan that had begun.
+	begun       plan
+	isShortened bool
 }
 
 type event struct {
 	at   time.Duration
 	text string
+	// beginsEpisode is set for the first event of each episode.
+	beginsEpisode bool
 }
 
 func newFailure(f rule.Finding, suspects []rule.Finding, timeline []event) *Failure {
@@ -35,7 +42,7 @@ func newFailure(f rule.Finding, suspects []rule.Finding, timeline []event) *Fail
 	return &Failure{
 		Finding:  f,
 		Suspects: suspects[:min(len(suspects), shownSuspects)],
-		timeline: timeline[max(0, len(timeline)-shownEvents):],
+		timeline: slices.Clone(timeline),
 	}
 }
 
@@ -44,16 +51,43 @@ func (f *Failure) String() string {
 	for _, suspect := range f.Suspects {
 		lines = append(lines, "Possible cause: "+suspect.String())
 	}
-	if len(f.timeline) > 0 {
+	shown := f.shownEvents()
+	switch {
+	case len(shown) < len(f.timeline):
 		lines = append(lines, "The last events before that:")
+	case len(shown) > 0:
+		lines = append(lines, "All events before that:")
 	}
-	for _, e := range f.timeline {
+	for _, e := range shown {
 		lines = append(lines, fmt.Sprintf("  %8.3fs %s", e.at.Seconds(), e.text))
 	}
 	if f.legend != "" {
 		lines = append(lines, f.legend)
 	}
 	return strings.Join(lines, "\n")
+}
+
+func (f *Failure) shownEvents() []event {
+	limit := shownEvents
+	if f.isShortened {
+		limit = shownOfShortened
+	}
+	return f.timeline[max(0, len(f.timeline)-limit):]
+}
+
+// Events returns the number of events before the failure.
+func (f *Failure) Events() int { return len(f.timeline) }
+
+// notePlan keeps the part of a plan that the timeline shows.
+func (f *Failure) notePlan(p plan) {
+	n := 0
+	for _, e := range f.timeline {
+		if e.beginsEpisode {
+			n++
+		}
+	}
+	p.order = p.order[:n]
+	f.begun = p
 }
 
 // journal records what happens in a run. It may also be used outside the bubble.
@@ -68,6 +102,12 @@ func (r *run) note(format string, args ...any) {
 	r.journal.mu.Lock()
 	defer r.journal.mu.Unlock()
 	r.journal.events = append(r.journal.events, event{at: r.clock.now(), text: fmt.Sprintf(format, args...)})
+}
+
+func (r *run) noteEpisode(e episode) {
+	r.journal.mu.Lock()
+	defer r.journal.mu.Unlock()
+	r.journal.events = append(r.journal.events, event{at: r.clock.now(), text: "the episode " + e.name + " begins", beginsEpisode: true})
 }
 
 func (j *journal) fail(f rule.Finding, suspects []rule.Finding) {
