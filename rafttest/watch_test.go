@@ -130,6 +130,11 @@ func startCases() []watchCase {
 		{"peers in another order", correct, bootstrapWith(raft.Peer{ID: 3}, raft.Peer{ID: 2}, raft.Peer{ID: 1})},
 		{"other voters in a first snapshot", "SamePeers", seedWith(1, 2)},
 		{"the same voters in a first snapshot", correct, seedWith(3, 1, 2)},
+		{"Applied covers the bootstrap, but the ConfState does not", "ResumeAtApplied: member 2 starts with Applied 3", func(c *rawCluster) {
+			bootstrapWith(threePeers...)(c)
+			c.settle()
+			c.restart(2, func(cfg *raft.Config) { cfg.Applied = 3 })
+		}},
 		{"a fixed configuration, set up by ApplyConfChange", correct, func(c *rawCluster) {
 			for _, p := range threePeers {
 				m := c.start(p.ID, raft.NewMemoryStorage())

@@ -157,7 +157,7 @@ func (m *member) checkFirstConf() {
 	other := m.cluster.confs.add(span{from: m.applied, through: m.applied, conf: m.conf, member: m.id})
 	switch {
 	case other == nil:
-	case m.writes.promised.term <= 1:
+	case m.writes.promised.term <= 1 && m.applied < m.start.first: // it begins with a snapshot that the caller has made
 		m.accuse(rule.SamePeers, "begins with the ConfState %v, but member %d with %v", m.conf, other.member, other.conf)
 	default:
 		m.accuse(rule.ResumeAtApplied, "starts with Applied %d and the ConfState %v, but the configuration at that index is %v",
