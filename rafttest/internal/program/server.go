@@ -29,6 +29,8 @@ type server struct {
 	// leaving is set when the member's removal begins. From then on, it may stop by itself.
 	leaving  atomic.Bool
 	slowDisk atomic.Bool
+	// excused is set while a fault of the disk lasts. Each process that starts meanwhile is excused.
+	excused atomic.Bool
 }
 
 // process is one call of Config.Start. It implements watch.Server.
@@ -44,6 +46,12 @@ type process struct {
 	api atomic.Pointer[Process]
 	// calls counts the running calls of api.
 	calls atomic.Int64
+
+	// excused is set once the process has met a fault of its disk. From then on, it may stop, refuse to start, or
+	// panic in a call of the test. That counts as a kill, so the member is restarted.
+	excused atomic.Bool
+	// gaveUp is set before such a kill. If api is nil after it, the process has refused to start.
+	gaveUp atomic.Bool
 
 	crashed atomic.Bool
 	// ctx is cancelled when the crash is complete. Then ending is set.
@@ -120,12 +128,13 @@ func (s *server) start(files *memfs.FS) *process {
 	p := &process{server: s, files: files, net: r.net.spawn(s.id), started: time.Now()}
 	p.disk = newDisk(files, p.beforeDiskOp)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
+	p.excused.Store(s.excused.Load())
 	s.check(p.net.Listen(addressOf(s.id)))
 	s.process.Store(p)
 
 	var api Process
 	var err error
-	returned := r.guard(s.name(), "Start", rule.Setup, func() {
+	returned := p.guard("Start", rule.Setup, func() {
 		api, err = r.Start(Server{
 			ID: s.id, Members: maps.Clone(s.members), Join: s.join, Listener: p.net, Dial: p.net.dial,
 			FS: p.disk, Dir: string(s.dir), Watch: p.attach, Fail: p.fail,
@@ -162,9 +171,32 @@ func (p *process) fail(err error) {
 
 func (p *process) stopped(what string, err error) {
 	s := p.server
-	if !p.Crashed() && !s.leaving.Load() && !s.run.watch.WasRemoved(s.raftID()) {
+	switch {
+	case p.Crashed():
+	case p.excused.Load():
+		p.gaveUp.Store(true)
+		p.crash(killed, fmt.Sprintf(", because it %s: %.120q", what, err))
+	case !s.leaving.Load() && !s.run.watch.WasRemoved(s.raftID()):
 		s.run.fail(rule.Recovery.Findingf("member %d %s: %v", s.name(), what, err))
 	}
+}
+
+// guard is like run.guard, but an excused process may panic.
+func (p *process) guard(name string, ifStuck rule.Rule, f func()) bool {
+	var returned atomic.Bool
+	p.server.run.guard(p.server.name(), name, ifStuck, func() {
+		defer func() {
+			if !p.excused.Load() {
+				return
+			}
+			if cause := recover(); cause != nil {
+				p.stopped("panics in "+name, fmt.Errorf("%v", cause))
+			}
+		}()
+		f()
+		returned.Store(true)
+	})
+	return returned.Load()
 }
 
 func (p *process) Crashed() bool { return p.crashed.Load() }
@@ -180,7 +212,7 @@ func (p *process) close() {
 		}
 	}
 	if api := p.api.Load(); api != nil {
-		r.guard(s.name(), "Close", rule.CleanShutdown, func() { _ = api.Close() }) // it may fail, because the network is gone
+		p.guard("Close", rule.CleanShutdown, func() { _ = api.Close() }) // it may fail, because the network is gone
 	}
 	if p.ending == shutDown {
 		p.remains.files = p.files.Clone()
@@ -199,7 +231,7 @@ func (p *process) call(name string, timeout time.Duration, f func(context.Contex
 	defer p.calls.Add(-1)
 	ctx, cancel := context.WithTimeout(p.ctx, timeout)
 	defer cancel()
-	returned := p.server.run.guard(p.server.name(), name, rule.CleanShutdown, func() { f(ctx, p.api.Load()) })
+	returned := p.guard(name, rule.CleanShutdown, func() { f(ctx, p.api.Load()) })
 	return returned && !p.Crashed()
 }
 
