@@ -51,7 +51,6 @@ func testConcurrent(tr *trial) {
 			stop.Store(true)
 		}
 		if errors.Is(err, errPanic) { // the others may wait forever for the store's mutex
-			tr.hint = lateRead
 			failure = err
 			break
 		}

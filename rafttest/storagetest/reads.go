@@ -119,15 +119,13 @@ func testLimit(tr *trial) {
 	}
 }
 
-// lateRead explains why a store must survive a read of entries that it no longer has.
-const lateRead = "With Config.BackgroundFetch, a read may begin after its entries were replaced. " +
-	"The core ignores the result, so return any error, such as raft.ErrUnavailable."
-
+// testLateReads asks for entries that the store no longer has.
 func testLateReads(tr *trial) {
 	tr.do(appending(batch(1, 1, 9, 0), 2))
 	for _, w := range []write{appending(run(4, 2), 2), {snap: snapshot(6, 3), hs: hardState(3, 6)}} {
 		tr.do(w)
-		tr.hint = lateRead
+		tr.hint = "With Config.BackgroundFetch, a read may begin after its entries were replaced. " +
+			"The core ignores the result, so return any error, such as raft.ErrUnavailable."
 		for lo := uint64(1); lo <= 9; lo++ {
 			tr.must(rule.ReadBack, func() error {
 				_, _ = tr.store.Entries(lo, 10, math.MaxUint64)

@@ -57,6 +57,8 @@ type trial struct {
 	start, openedAt uint64
 	// maySnapshot is set once any call has passed a snapshot, or asked for one.
 	maySnapshot bool
+	// crashed is set by the first crash.
+	crashed bool
 	// lost is the rule that a loss of data would break now.
 	lost rule.Rule
 	// keepPower turns power failures into plain crashes. See mayHaveFailedSync.
@@ -96,7 +98,11 @@ func (tr *trial) check(got state) {
 func (tr *trial) invoke(c call) {
 	tr.timeline = append(tr.timeline, c.String())
 	tr.begin(c)
-	tr.must(tr.lost, func() error {
+	broken := rule.ReadBack
+	if tr.crashed {
+		broken = tr.lost
+	}
+	tr.must(broken, func() error {
 		if err := c.invoke(tr.store); err != nil {
 			return fmt.Errorf("a valid call fails: %w", err)
 		}
@@ -192,6 +198,7 @@ func (tr *trial) reopen(kind crashKind, unreadable rule.Rule) state {
 		tr.require(breach(rule.Recovery, "the store does not open after %s: %v\n  Fix: %s", kind, err, tr.recoveryFix()))
 	}
 	tr.store = next
+	tr.crashed = true
 	got := tr.read(unreadable, true)
 	tr.timeline[len(tr.timeline)-1] += " leaves " + got.String()
 	tr.saved.forgetUndone(got, tr.runsAhead)
