@@ -331,6 +331,7 @@ func TestSoundDesignPasses(t *testing.T) {
 		"returns an empty snapshot first": delaysSnapshots(func(*raftpb.Snapshot) *raftpb.Snapshot { return &raftpb.Snapshot{} }),
 		"takes a newer snapshot":          atCommit,
 		"follows the commit index":        followsCommit,
+		"follows it, and refuses nothing": all(refusesNothing, followsCommit),
 		"follows it on demand":            all(followsCommit, delaysSnapshots(nil), compactsFiles(0)),
 		"refuses nothing":                 refusesNothing,
 		"keeps a matching log":            keepsMatchingLog,
@@ -341,7 +342,7 @@ func TestSoundDesignPasses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			open := func() Store { return newDesign(change) }
-			if tier.Full() || name == "refuses nothing" { // that one checks the calls of every test
+			if tier.Full() || strings.Contains(name, "refuses nothing") { // those check the calls of every test
 				Run(t, func(*testing.T) Store { return open() })
 				return
 			}

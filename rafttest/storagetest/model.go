@@ -126,10 +126,11 @@ func (m model) createSnapshot(rt *rapid.T) {
 }
 
 func (m model) compact(rt *rapid.T) {
-	if m.compacted >= m.snapIndex {
+	covered := m.saved.lastGiven().GetIndex()
+	if m.compacted >= covered {
 		rt.Skip("nothing to compact")
 	}
-	m.do(compact{index(rt, "index", m.compacted+1, m.snapIndex)})
+	m.do(compact{index(rt, "index", m.compacted+1, covered)})
 }
 
 func (m model) install(rt *rapid.T) {
