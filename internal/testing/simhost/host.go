@@ -3,6 +3,7 @@ package simhost
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"log/slog"
 	"net"
 	"slices"
@@ -192,6 +193,9 @@ func (h *Host) Remove(group uint64) error {
 func (h *Host) Groups() ([]uint64, error) {
 	groups := slices.DeleteFunc(h.kernel.Log().Groups(), func(id uint64) bool { return host.IsPage(id) || id == idleGroupID })
 	names, err := h.fs.List("snapshots")
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
 	for _, name := range names {
 		if id, err := strconv.ParseUint(name, 10, 64); err == nil {
 			groups = append(groups, id)

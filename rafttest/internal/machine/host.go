@@ -66,6 +66,8 @@ func (r *machineRun) addHost(id uint64) *machineHost {
 
 func (h *machineHost) newDisk() {
 	h.fs = memfs.New()
+	h.fs.SeparateDirs = true
+	h.fs.DirExists = func(string) bool { return false }
 	h.neighbour = simhost.Neighbour{First: 1}
 	h.fullUntil = 0
 	h.fs.Windows = (h.run.plan.seed+h.id)%3 == 0 // draws no random number, so a schedule keeps its meaning
