@@ -100,7 +100,8 @@ type Server struct {
 	// their errors match those of package syscall. The manual's limits list the differences.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// FS is the server's disk. A power failure loses some or all of its unsynced data, including names
-	// whose directory was not synced. Its files also have the method Truncate(int64) error.
+	// whose directory was not synced. A directory below Dir needs MkdirAll, and a sync of its parent.
+	// The files also have the method Truncate(int64) error.
 	FS raftlog.FS
 	// Dir is the path of the member's data directory, both on the simulated FS and on the real disk. Files
 	// on the real disk keep their unsynced data in a simulated power failure, so a missing sync of those
