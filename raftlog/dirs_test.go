@@ -2,11 +2,13 @@ package raftlog_test
 
 import (
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/raftlog"
+	"github.com/raft/raft/raftlog/memfs"
 )
 
 // watchedDirs tracks the directories whose names may not be durable.
@@ -49,5 +51,34 @@ func TestOpenMakesNewDirectoriesDurable(t *testing.T) {
 			require.NoError(t, log.Close())
 			require.Empty(t, fs.unsynced)
 		})
+	}
+}
+
+// The process that is killed leaves directories that exist, but are not durable.
+func TestLogInNewDirectoriesSurvivesAKillDuringOpen(t *testing.T) {
+	const path = "a/b/c/d"
+	for last, killed := 0, true; killed; last++ {
+		fs := memfs.New()
+		fs.SeparateDirs = true
+		fs.DirExists = func(string) bool { return false }
+		killed = false
+		fs.Fault = func(op memfs.Op) error {
+			if op.Number <= last {
+				return nil
+			}
+			killed = true
+			return syscall.EINTR
+		}
+		_, _ = raftlog.Open(path, options(fs)) // it may ignore the error of its last steps
+		fs.Kill()
+		fs.Fault = nil
+
+		log, err := raftlog.Open(path, options(fs))
+		require.NoError(t, err, "killed after operation %d", last)
+		require.NoError(t, save(log, 1, entry(1, 10)))
+		fs.PowerFailure(nil, 0)
+		log, err = raftlog.Open(path, options(fs))
+		require.NoError(t, err, "killed after operation %d", last)
+		require.True(t, log.Has(1), "killed after operation %d", last)
 	}
 }
