@@ -13,17 +13,13 @@ import (
 // first, the error matches ctx.Err(), and says what the read was waiting for. The error matches
 // ErrReadDropped only if Config.MaxPendingReads calls are already waiting.
 func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
-	defer n.reads.callers.Add(-1)
-	if n.reads.callers.Add(1) > int64(n.reads.limit) {
-		return 0, &ReadDroppedError{Reason: "too many reads are pending"}
-	}
 	w := &readWaiter{done: make(chan struct{})}
 	if err := n.post(ctx, task{kind: taskRead, read: w}); err != nil {
 		return 0, err
 	}
 	select {
 	case <-w.done:
-		return w.index, nil
+		return w.index, w.err
 	case <-ctx.Done():
 		w.abandoned.Store(true)
 		return 0, fmt.Errorf("raft: ReadIndex did not complete: %s: %w", n.readsWaitFor(), ctx.Err())
@@ -34,30 +30,36 @@ func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
 
 // nodeReads holds the waiting calls of Node.ReadIndex. Calls that arrive together share one read.
 type nodeReads struct {
-	// callers counts the running calls, and limit is their maximum. The node's goroutine owns the
-	// other fields.
-	callers atomic.Int64
-	limit   int
+	limit int
 	// waiting holds calls for which no read has begun: they have just arrived, or there is no
 	// leader.
 	waiting []*readWaiter
 	// asked holds calls whose read has begun. The key is the id of the read.
 	asked map[uint64][]*readWaiter
-	// count is the number of calls in waiting and asked, also of abandoned ones.
 	count int
 }
 
 type readWaiter struct {
 	// abandoned is set when the caller does not wait any more.
 	abandoned atomic.Bool
-	// index is written before done is closed.
+	// index and err are written before done is closed.
 	index uint64
+	err   error
 	done  chan struct{}
 }
 
+func (w *readWaiter) finish(index uint64, err error) {
+	w.index, w.err = index, err
+	close(w.done)
+}
+
 func (nr *nodeReads) add(w *readWaiter) {
-	if nr.count/2 >= nr.limit { // at least half are abandoned, so the search pays off
+	if nr.count >= nr.limit {
 		nr.dropAbandoned()
+	}
+	if nr.count >= nr.limit {
+		w.finish(0, &ReadDroppedError{Reason: "too many reads are pending"})
+		return
 	}
 	nr.count++
 	nr.waiting = append(nr.waiting, w)
@@ -120,8 +122,7 @@ func (nr *nodeReads) settle(states []ReadState) {
 		}
 		nr.count -= len(ws)
 		for _, w := range ws {
-			w.index = s.Index
-			close(w.done)
+			w.finish(s.Index, nil)
 		}
 	}
 }

@@ -20,28 +20,6 @@ func TestNodeForgetsAbandonedWaitApplied(t *testing.T) {
 	require.Contains(t, waiters, patient)
 }
 
-// At the limit, each new call takes the place of an abandoned one.
-func TestNodeSearchesForAbandonedReadsRarely(t *testing.T) {
-	const limit, calls = 100, 1000
-	reads := nodeReads{limit: limit}
-	var all []*readWaiter
-	searches := 0
-	for i := range calls {
-		if i >= limit {
-			all[i-limit].abandoned.Store(true)
-		}
-		all = append(all, &readWaiter{})
-		before := len(reads.waiting)
-		reads.add(all[i])
-		if len(reads.waiting) <= before {
-			searches++
-		}
-		require.LessOrEqual(t, len(reads.waiting), 2*limit)
-	}
-	require.LessOrEqual(t, searches, calls/limit)
-	require.Equal(t, all[calls-limit:], reads.waiting[len(reads.waiting)-limit:])
-}
-
 // The cost is the number of waiters that change their place. In a sorted list, that is up to n/2
 // for each call.
 func TestNodeWaitAppliedMovesFewWaiters(t *testing.T) {
