@@ -74,7 +74,11 @@ const (
 	// FatalSyncs lets a sync on Server.FS fail, and kills the member before it sees the error.
 	FatalSyncs = ProgramFaults(program.FatalSyncs)
 
-	// SilentConnections lets open connections deliver nothing more, without an error.
+	// SilentConnections lets open connections deliver nothing more, not even their end, while new ones work.
+	// A member must notice the lack of answers, close the connection, and dial again. The cluster must
+	// recover within five and a half minutes, which is enough for Go's keep-alive probes to end an idle
+	// connection. For a transport that sets TCP_USER_TIMEOUT, connections have the method
+	// SetUserTimeout(time.Duration) error.
 	SilentConnections = ProgramFaults(program.SilentConnections)
 
 	// FlippedBits corrupts a file of a member that is down.

@@ -40,6 +40,7 @@ func (p Program) untested(c program.Coverage, n int) (g gaps) {
 	g.addDisk(p, c)
 	g.addCalls(p, c, n)
 	g.addMembers(c)
+	g.addSilence(p, c)
 	g.add(n == 1, "the faults that take turns between even and odd seeds")
 	return g
 }
@@ -96,4 +97,12 @@ func (g *gaps) addMembers(c program.Coverage) {
 	g.add(c.Joins > 0 && c.Watched > 0 && c.NewLeaders == 0,
 		"a leader that joined while a member was down, which needs an even seed, three voters, and an Add that makes a voter while one of them is down")
 	g.add(c.Removals == 0, "members that leave, which needs Process.Remove and three members")
+}
+
+func (g *gaps) addSilence(p Program, c program.Coverage) {
+	if p.ExtraFaults&SilentConnections != 0 {
+		g.add(c.Silenced == 0, "silent connections, because no connection was in use during that fault")
+		g.add(c.Silenced > 0 && c.LostSnapshots > 0 && c.SilentSnapshots == 0,
+			"connections that go silent during a snapshot, because the leader sent none during that fault")
+	}
 }

@@ -71,12 +71,15 @@ func TestProgramSaysWhatItHasNotTested(t *testing.T) {
 		{"an outage of over", func(_ *Program, c *coverage) { c.LongOutages = 0 }},
 		{"members that join", func(_ *Program, c *coverage) { c.Joins, c.NewLeaders = 0, 0 }},
 		{"a leader that joined", func(_ *Program, c *coverage) { c.NewLeaders = 0 }},
+		{"silent connections", func(_ *Program, c *coverage) { c.Silenced, c.SilentSnapshots = 0, 0 }},
+		{"connections that go silent during a snapshot", func(_ *Program, c *coverage) { c.SilentSnapshots = 0 }},
 		{"members that leave", func(_ *Program, c *coverage) { c.Removals = 0 }},
 	} {
 		run := coverage{
 			Writes: 9, Reads: 9, FollowerWrites: 1, FollowerReads: 1, Operations: 1, Crashes: 1, DiskCrashes: 1, Outages: 1, LongOutages: 1,
 			Overwrites: 1, Compacted: 1, CompactedStarts: 1, Snapshots: 1, CatchUpSnapshots: 1, LostSnapshots: 1,
 			Joins: 1, Removals: 1, NewLeaders: 1, Watched: 1, OnFS: 1, Linearizable: 1,
+			Silenced: 1, SilentSnapshots: 1,
 		}
 		var total coverage
 		total.Add(run)

@@ -15,7 +15,7 @@ import (
 
 func TestProgram(t *testing.T) {
 	seeds := tier.Seeds(tier.Size(2, 200))
-	rafttest.Program{Start: startOn, SyncTime: 2 * time.Millisecond, Seed: seeds[0]}.Check(t, len(seeds))
+	rafttest.Program{Start: startOn, SyncTime: 2 * time.Millisecond, Seed: seeds[0], ExtraFaults: rafttest.SilentConnections}.Check(t, len(seeds))
 }
 
 // startOn starts a member as main does, but on the network and the disk of the test.

@@ -28,6 +28,7 @@ type Conn struct {
 	peer    *Conn
 	local   addr
 	changed sync.Cond
+	dialed  bool // this end has opened the connection
 	flow    Flow // of the incoming packets; only with Net.Shape
 
 	// incoming are the packets that this end has not read yet. They have `queued` bytes.
@@ -38,6 +39,9 @@ type Conn struct {
 	delay     time.Duration
 	heldUntil time.Time
 	reset     reset
+	// silence is nil while the connection delivers.
+	silence     *silence
+	userTimeout time.Duration
 
 	readDeadline, writeDeadline time.Time
 
@@ -117,8 +121,11 @@ func (c *Conn) nextArrival() time.Time {
 	return later(c.incoming[0].arrives, c.heldUntil)
 }
 
-// resetArrival is like nextArrival, for the reset.
+// resetArrival is like nextArrival, for the reset. The timeout of a silent connection acts like a reset.
 func (c *Conn) resetArrival() time.Time {
+	if c.silence != nil {
+		return c.timesOut()
+	}
 	if c.reset.arrives.IsZero() || !c.linked() {
 		return time.Time{}
 	}
@@ -127,12 +134,19 @@ func (c *Conn) resetArrival() time.Time {
 
 func (c *Conn) isReset() bool { return c.reset.reported || hasPassed(c.resetArrival()) }
 
-// takeReset reports whether this call is the one that fails with ECONNRESET. None does after the end of the stream.
-func (c *Conn) takeReset() bool {
-	ended := c.peer.writeShut && !slices.ContainsFunc(c.incoming, packet.isDropped)
-	first := !c.reset.reported && !ended
+// takeReset returns the error of the reset to the first call, and after that the given one. No call gets ECONNRESET after
+// the end of the stream.
+func (c *Conn) takeReset(op string, otherwise error) error {
+	first := !c.reset.reported
 	c.reset.reported = true
-	return first
+	ended := c.peer.writeShut && !slices.ContainsFunc(c.incoming, packet.isDropped)
+	switch {
+	case first && c.silence != nil:
+		return os.NewSyscallError(op, syscall.ETIMEDOUT)
+	case first && !ended:
+		return os.NewSyscallError(op, syscall.ECONNRESET)
+	}
+	return otherwise
 }
 
 func later(a, b time.Time) time.Time {
@@ -189,10 +203,7 @@ func (c *Conn) awaitData() error {
 		case c.hasData():
 			return nil
 		case c.isReset():
-			if c.takeReset() {
-				return os.NewSyscallError("read", syscall.ECONNRESET)
-			}
-			return io.EOF
+			return c.takeReset("read", io.EOF)
 		}
 		waitUntil(&c.changed, c.readDeadline, next, c.resetArrival())
 	}
@@ -241,10 +252,7 @@ func (c *Conn) writeFailure() error {
 	}
 	switch {
 	case c.isReset():
-		if c.takeReset() {
-			return os.NewSyscallError("write", syscall.ECONNRESET)
-		}
-		return errWriteAfterReset
+		return c.takeReset("write", errWriteAfterReset)
 	case c.writeShut:
 		return os.NewSyscallError("write", syscall.EPIPE)
 	}
@@ -256,7 +264,7 @@ func (c *Conn) isChoked() bool { return c.owner.net.choked && !c.linked() }
 // room returns the number of bytes that Write may send now.
 func (c *Conn) room() int {
 	switch {
-	case c.writers.several:
+	case c.writers.several || c.silence != nil:
 		return sharedWindow - c.peer.queued
 	case c.writers.repeats && c.isChoked():
 		return 0
@@ -283,6 +291,13 @@ func (c *Conn) send(data []byte) {
 	to, narrow := c.peer, c.owner.net.narrow
 	dropped := len(data) > mtu && (slices.Contains(narrow, c.Server()) || slices.Contains(narrow, to.Server()))
 	to.queued += len(data)
+	if data != nil {
+		c.silenceIfChosen()
+	}
+	if c.silence != nil {
+		c.noteLoss()
+		return
+	}
 	way := to.way()
 	arrives := time.Now().Add(way.Delay)
 	if to.closed {

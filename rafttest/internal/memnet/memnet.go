@@ -33,6 +33,8 @@ type Net struct {
 	narrow []uint64
 	// choked: see Choke.
 	choked bool
+	// silenceAt: see SilenceAt.
+	silenceAt func(Write) bool
 	// dials are the calls of Dial that wait.
 	dials map[*sync.Cond]struct{}
 	// ports counts the ports that dials have taken.
@@ -105,11 +107,12 @@ func (n *Net) DropLarge(server uint64) {
 }
 
 // Heal ends all partitions, and DropLarge. The data that a partition has held back arrive at once, and dropped ones with
-// their next retransmission.
+// their next retransmission. Silent connections break.
 func (n *Net) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for c := range n.conns {
+		c.broken = c.broken || c.silence != nil
 		c.retransmit()
 		if n.Shape != nil && !c.linked() {
 			c.heldUntil = later(c.heldUntil, time.Now().Add(n.Shape(c.flow).Delay))
@@ -287,6 +290,7 @@ func (p *Process) connect(to *Process) *Conn {
 	n := p.net
 	here, there := n.newConn(p, p.nextLocalAddr()), n.newConn(to, addr(to.address))
 	here.peer, there.peer = there, here
+	here.dialed = true
 	if n.Shape != nil {
 		n.nameFlows(here, there)
 	}

@@ -2,8 +2,8 @@ package memnet
 
 import "runtime"
 
-// sharedWindow replaces window on a connection with several writers. It is Linux's default limit for a send buffer,
-// and more than the 1 MiB that the flow control of net/http's HTTP/2 lets a client send ahead.
+// sharedWindow replaces window on a connection with several writers, and on a silent one. It is Linux's default limit for a
+// send buffer, and more than the 1 MiB that the flow control of net/http's HTTP/2 lets a client send ahead.
 const sharedWindow = 4 << 20
 
 // writers records which goroutines write to a connection.

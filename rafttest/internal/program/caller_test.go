@@ -38,6 +38,7 @@ type caller struct {
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
 	waiting  sync.Map
+	dialed   sync.Map
 	requests atomic.Int64
 
 	conf                *raftpb.ConfState

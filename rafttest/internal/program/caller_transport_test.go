@@ -18,6 +18,10 @@ func (c *caller) send(messages []*raftpb.Message) {
 		if c.has("sends only to known members") && !c.knows(m.To) {
 			continue
 		}
+		if m.Type == raftpb.MsgSnap && c.has("snapshots have receipts") {
+			c.running.Go(func() { c.sendSnapshot(m) })
+			continue
+		}
 		queue := c.queues[m.To]
 		if queue == nil {
 			queue = make(chan *raftpb.Message, 64)
@@ -73,6 +77,7 @@ func (c *caller) transmit(conn net.Conn, m *raftpb.Message) net.Conn {
 		if conn, err = c.Dial(c.ctx, fmt.Sprintf("member-%d:7000", m.To)); err != nil {
 			return nil
 		}
+		conn = c.guard(conn)
 		context.AfterFunc(c.ctx, func() { conn.Close() })
 	}
 	if _, err := protodelim.MarshalTo(conn, m); err != nil && !c.has("never reconnects") {
@@ -88,15 +93,22 @@ func (c *caller) accept() {
 		if err != nil {
 			return
 		}
+		if c.has("pings") {
+			c.running.Go(func() { c.ping(conn) })
+		}
 		c.running.Go(func() {
 			defer conn.Close()
 			defer context.AfterFunc(c.ctx, func() { conn.Close() })()
 			for in := bufio.NewReader(conn); ; {
-				if _, _ = in.Peek(1); c.has("expects whole messages") && in.Buffered() <= 3 {
+				if _, err := in.Peek(1); err != nil {
+					c.readFailed(err)
+					return
+				}
+				if c.has("expects whole messages") && in.Buffered() <= 3 {
 					return
 				}
 				m := &raftpb.Message{}
-				if protodelim.UnmarshalFrom(in, m) != nil || c.node.Step(c.ctx, m) != nil {
+				if protodelim.UnmarshalFrom(in, m) != nil || c.receive(conn, m) != nil {
 					return
 				}
 			}

@@ -71,5 +71,6 @@ func TestContractClaims(t *testing.T) {
 	for _, bug := range bugs {
 		planted = append(planted, simtest.PlantedBug{Rule: bug.rule, Name: bug.quirks, Find: bug.find})
 	}
+	planted = append(planted, silenceBugs()...)
 	simtest.CheckClaims(t, simtest.Program, planted)
 }

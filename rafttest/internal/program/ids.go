@@ -80,7 +80,12 @@ func (s *server) raftID() uint64 {
 }
 
 // name returns the id under which the program and the user know the member.
-func (s *server) name() uint64 { return cmp.Or(s.raftID(), s.id) }
+func (s *server) name() uint64 { return s.run.nameOf(s.id) }
+
+func (r *run) nameOf(server uint64) uint64 {
+	id, _ := r.ids.of(server)
+	return cmp.Or(id, server)
+}
 
 // learnID takes the id of a Config. A crashed process may have made up an id that never reached the disk.
 func (p *process) learnID(id uint64) (ok bool) {

@@ -59,6 +59,9 @@ var episodes = []episode{
 	{"installSnapshot", (*run).installSnapshot, 0},
 	{"interruptSnapshots", (*run).interruptSnapshots, 0},
 	{"replaceMember", (*run).replaceMember, 0},
+	{"silenceLeader", (*run).silenceLeader, SilentConnections},
+	{"silenceMember", (*run).silenceMember, SilentConnections},
+	{"silenceSnapshot", (*run).silenceSnapshot, SilentConnections},
 }
 
 // plan is what a run does after its start.

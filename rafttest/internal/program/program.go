@@ -21,6 +21,7 @@
 //	traps.go     faults that wait for a moment
 //	plan.go      the table of episodes, and those of one run
 //	episodes.go  the faults; snapshots.go and members.go have more
+//	silence.go   silent connections
 //	fetches.go   slow reads
 //	recovery.go  the check after each episode
 //	coverage.go  counts what a run has tested
@@ -109,6 +110,8 @@ type Coverage struct {
 	// LostSnapshots counts those whose receiver was killed on their way.
 	LostSnapshots   int
 	Joins, Removals int
+	// Silenced counts the connections that went silent, and SilentSnapshots those that did so while a snapshot was sent.
+	Silenced, SilentSnapshots int
 	// NewLeaders counts the members that have caught up under a leader that joined while they were down.
 	NewLeaders int
 	// These count runs: those under Server.Watch, with files on Server.FS, and with a history that a model has accepted.
@@ -136,6 +139,8 @@ func (c *Coverage) Add(other Coverage) {
 	c.Snapshots += other.Snapshots
 	c.CatchUpSnapshots += other.CatchUpSnapshots
 	c.LostSnapshots += other.LostSnapshots
+	c.Silenced += other.Silenced
+	c.SilentSnapshots += other.SilentSnapshots
 	c.NewLeaders += other.NewLeaders
 	c.Joins += other.Joins
 	c.Removals += other.Removals

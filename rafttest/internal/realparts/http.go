@@ -15,7 +15,8 @@ type httpTransport struct {
 	server http.Server
 }
 
-// NewHTTP returns a Transport that sends each packet in a POST request.
+// NewHTTP returns a Transport that sends each packet in a POST request. A request that times out closes its
+// connection, so a silent one is not used again.
 func NewHTTP(dial Dialer) Transport {
 	connections := &http.Transport{
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {

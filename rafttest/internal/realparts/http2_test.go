@@ -30,7 +30,10 @@ func newHTTP2(dial Dialer) Transport {
 	t := NewHTTP(dial).(*httpTransport)
 	t.server.Protocols = &protocols
 	t.server.ErrorLog = log.New(io.Discard, "", 0)
-	t.client.Transport.(*http.Transport).Protocols = &protocols
+	connections := t.client.Transport.(*http.Transport)
+	connections.Protocols = &protocols
+	// Unlike in HTTP/1, a request that times out does not close a silent connection. An unanswered ping does.
+	connections.HTTP2 = &http.HTTP2Config{SendPingTimeout: sendTimeout, PingTimeout: sendTimeout}
 	return t
 }
 

@@ -39,6 +39,8 @@ const (
 	DeliverProposalsOnce Rule = "DeliverProposalsOnce"
 	DeliverEventually    Rule = "DeliverEventually"
 	ReportSnapshots      Rule = "ReportSnapshots"
+
+	CloseSilentConnections Rule = "CloseSilentConnections"
 )
 
 // The guarantees that hold if the caller follows all rules above.
@@ -85,6 +87,8 @@ var Fixes = map[Rule]string{
 	DeliverProposalsOnce: "Never resend a MsgProp that may have arrived. Drop it instead.",
 	DeliverEventually:    "Give each peer its own queue, reconnect after errors, read with io.ReadFull, learn the addresses of new members, and carry messages of every type and size.",
 	ReportSnapshots:      "Call ReportSnapshot for each MsgSnap, also if you drop it or cannot connect.",
+
+	CloseSilentConnections: "Let the peer answer with pings or receipts, also for a snapshot. If none comes for some seconds, close the connection and dial again. A write deadline is not enough, nor is a timeout that keeps the connection, as in gRPC and HTTP/2.",
 
 	SameCommittedEntries: "Check that no member has lost or edited its log. Another group, a restored backup or a forced cluster needs a new Watch.",
 	Linearizability:      "",
