@@ -129,6 +129,10 @@ func (c *caller) compact() error {
 	if c.has("a snapshot has a later state") {
 		index -= 3
 	}
+	if c.has("a snapshot has the commit index") {
+		hs, _, _ := c.log.InitialState()
+		index = hs.GetCommit()
+	}
 	if c.has("nil ConfState") {
 		conf = nil
 	}

@@ -58,6 +58,7 @@ var episodes = []episode{
 	{"loseMinority", (*run).loseMinority, 0},
 	{"installSnapshot", (*run).installSnapshot, 0},
 	{"interruptSnapshots", (*run).interruptSnapshots, 0},
+	{"compactWhileLagging", (*run).compactWhileLagging, 0},
 	{"replaceMember", (*run).replaceMember, 0},
 	{"silenceLeader", (*run).silenceLeader, SilentConnections},
 	{"silenceMember", (*run).silenceMember, SilentConnections},

@@ -102,6 +102,39 @@ func (r *run) installSnapshot() {
 	s.crash(r.anyCrash())
 }
 
+// compactWhileLagging lets a member apply many entries in a Ready whose commit index is further ahead. If it takes
+// a snapshot then, it must restart from that one.
+//
+// The member stores the entries, and goes down before it learns that they are committed. The next leader does not
+// know that it has them, so its first commit index for this member comes with newer entries.
+func (r *run) compactWhileLagging() {
+	const entries = 18
+	r.stopClients()
+	s, old := r.follower(), r.leader()
+	if !r.habits.watched || !r.canSpare(s) {
+		return
+	}
+	before := s.status()
+	hasAll := trigger(func(m moment) bool { return m.event.Kind == watch.AcksEntries && s.status().Last >= before.Last+entries })
+	r.traps.set(hasAll.on(s), func(m moment) {
+		s.off.Store(true)
+		m.crash(killed, m.describe())
+	})
+	r.together(entries, 0, func(int) { _, _ = r.write(old, r.timeout()/6) })
+	if !r.await(0.5, r.traps.isSprung) {
+		return
+	}
+	old.crash(killed)
+	r.await(6, func() bool { return r.leader().status().Leads })
+	r.burst(r.leader(), 1, r.timeout()/6)
+	r.pause(0.3) // the messages for the member are lost meanwhile
+	r.endFaults()
+	r.await(4, func() bool { return s.isUp() && s.status().Applied >= r.leader().status().Applied })
+	if s.status().First > before.First {
+		s.crash(killed)
+	}
+}
+
 // interruptSnapshots loses a snapshot on its way. Then it crashes the receiver at one disk operation after
 // the other, until the snapshot is installed.
 func (r *run) interruptSnapshots() {

@@ -39,3 +39,10 @@ func TestProgramSendsSnapshotsIfCompactionIsDelayed(t *testing.T) {
 		})
 	}
 }
+
+func TestSnapshotAtTheCommitIndexIsFound(t *testing.T) {
+	cfg := callerWith(nil, "a snapshot has the commit index")
+	cfg.Only = "compactWhileLagging quiet"
+	_, f := firstFailure(t, cfg)
+	assert.Regexp(t, "SnapshotMatchesIndex|Linearizability", f.Rule)
+}
