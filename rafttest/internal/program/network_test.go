@@ -1,6 +1,7 @@
 package program_test
 
 import (
+	"bytes"
 	"context"
 	"net"
 	"sync"
@@ -76,4 +77,43 @@ func TestRedialWithoutAPauseLetsTimePass(t *testing.T) {
 		return cancel
 	}))
 	require.Nil(t, result.Failure)
+}
+
+// sharedConn lets a new goroutine make each write, under a mutex. Write returns without waiting for it.
+type sharedConn struct {
+	net.Conn
+	mu      sync.Mutex
+	pending chan []byte
+	failed  atomic.Bool
+}
+
+func (c *sharedConn) Write(b []byte) (int, error) {
+	if c.failed.Load() || len(c.pending) == cap(c.pending) {
+		return 0, net.ErrClosed
+	}
+	c.pending <- bytes.Clone(b)
+	go func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if _, err := c.Conn.Write(<-c.pending); err != nil {
+			c.failed.Store(true)
+		}
+	}()
+	return len(b), nil
+}
+
+// This is the twin of the planted bug "waits for a full queue". Even seeds block writes during a partition.
+func TestWritersMayShareAMutex(t *testing.T) {
+	cfg := callerWith(nil)
+	start := cfg.Start
+	cfg.Start = func(s program.Server) (program.Process, error) {
+		dial := s.Dial
+		s.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+			conn, err := dial(ctx, address)
+			return &sharedConn{Conn: conn, pending: make(chan []byte, 1024)}, err
+		}
+		return start(s)
+	}
+	cfg.Seed = 2
+	require.Nil(t, program.Run(t, cfg).Failure)
 }

@@ -86,7 +86,7 @@ func (l opaqueListener) Accept() (net.Conn, error) {
 func largeValues() *rafttest.Workload {
 	key := func(r *mathrand.Rand, number uint64) []byte { return fmt.Appendf(nil, "k%d-%d", r.IntN(3), number/64) }
 	command := func(r *mathrand.Rand, number uint64) []byte {
-		return fmt.Appendf(key(r, number), "=%d%s", number, strings.Repeat(".", 4<<10))
+		return fmt.Appendf(key(r, number), "=%d%s", number, strings.Repeat(".", 16<<10))
 	}
 	return &rafttest.Workload{Command: command, Question: key, Model: rafttest.RegisterModel()}
 }
