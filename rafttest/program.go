@@ -68,10 +68,15 @@ type ProgramFaults uint
 
 // The optional faults.
 const (
-	// DiskErrors lets single operations of Server.FS fail, and fills the disk.
+	// DiskErrors lets single writes, syncs, creations, renames and removals on Server.FS fail, for each kind of file,
+	// and fills the disk. As on Linux, the data of a failed sync stays readable, but no later sync writes it.
+	//
+	// The process that gets such an error may stop: by Server.Fail, or by an error or a panic from Start. The test then
+	// restarts the member. A process that does not stop must work again once the disk does.
 	DiskErrors = ProgramFaults(program.DiskErrors)
 
-	// FatalSyncs lets a sync on Server.FS fail, and kills the member before it sees the error.
+	// FatalSyncs lets the sync of a file on Server.FS fail as DiskErrors does, but kills the member before it sees
+	// the error. It suits programs that exit there, such as those on Pebble. The next process must write the data again.
 	FatalSyncs = ProgramFaults(program.FatalSyncs)
 
 	// SilentConnections lets open connections deliver nothing more, not even their end, while new ones work.
@@ -116,7 +121,8 @@ type Server struct {
 	// contract is not checked, and faults cannot be timed to the member's Raft state.
 	Watch func(*raft.Config)
 	// Fail reports that the member has stopped with an error, which fails the run. It ignores nil, and any
-	// error after the member has crashed or was removed.
+	// error after the member has crashed or was removed. If an optional fault of the disk allows the member to stop,
+	// Fail kills the process instead, and the test restarts it.
 	Fail func(error)
 }
 

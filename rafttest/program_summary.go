@@ -2,6 +2,9 @@ package rafttest
 
 import (
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/raft/raft/rafttest/internal/program"
 )
@@ -38,6 +41,7 @@ func (p Program) untested(c program.Coverage, n int) (g gaps) {
 		g.addLog(c)
 	}
 	g.addDisk(p, c)
+	g.addDiskErrors(program.Faults(p.ExtraFaults)&(program.DiskErrors|program.FatalSyncs), c)
 	g.addCalls(p, c, n)
 	g.addMembers(c)
 	g.addSilence(p, c)
@@ -71,6 +75,28 @@ func (g *gaps) addDisk(p Program, c program.Coverage) {
 	g.add(c.OnFS > 0 && p.SyncTime == 0, "slow disks, because SyncTime is 0")
 	g.add(c.WithoutFetches > 0, "slow reads of the Storage, because Config.BackgroundFetch is not set")
 	g.add(c.Watched > c.WithoutFetches && p.SyncTime == 0, "late results of fetches, which need a Node and a SyncTime")
+}
+
+func (g *gaps) addDiskErrors(faults program.Faults, c program.Coverage) {
+	const shown = 8
+	switch {
+	case faults == 0:
+	case c.OnFS == 0:
+		g.add(true, "%v, because no file is on Server.FS", faults)
+	case c.DiskFailures == 0:
+		g.add(true, "%v, because no member used Server.FS in a way that could fail during those faults", faults)
+	default:
+		var spared []string
+		for _, use := range slices.Sorted(maps.Keys(c.DiskUses)) {
+			if !c.DiskUses[use] {
+				spared = append(spared, use)
+			}
+		}
+		if len(spared) > shown {
+			spared = append(spared[:shown], fmt.Sprintf("%d more", len(spared)-shown))
+		}
+		g.add(len(spared) > 0, "a failure of these operations, because they are too rare: %s", strings.Join(spared, ", "))
+	}
 }
 
 func (g *gaps) addCalls(p Program, c program.Coverage, n int) {

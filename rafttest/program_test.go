@@ -57,7 +57,12 @@ func TestProgramSaysWhatItHasNotTested(t *testing.T) {
 		{"snapshots that are lost", func(_ *Program, c *coverage) { c.LostSnapshots = 0 }},
 		{"restarts from a snapshot", func(_ *Program, c *coverage) { c.CompactedStarts = 0 }},
 		{"entries that are overwritten", func(_ *Program, c *coverage) { c.Overwrites = 0 }},
-		{"syncs", func(_ *Program, c *coverage) { c.OnFS, c.DiskCrashes = 0, 0 }},
+		{"syncs.*\nDiskErrors . FatalSyncs, because no file is on", func(_ *Program, c *coverage) { c.OnFS, c.DiskCrashes = 0, 0 }},
+		{"DiskErrors . FatalSyncs, because no member", func(_ *Program, c *coverage) { c.DiskFailures = 0 }},
+		{"a failure of these .*: a sync of b$", func(_ *Program, c *coverage) {
+			c.Add(coverage{DiskUses: map[string]bool{"a sync of a": true, "a sync of b": false}})
+			c.Add(coverage{DiskUses: map[string]bool{"a sync of a": false}})
+		}},
 		{"crashes between", func(_ *Program, c *coverage) { c.DiskCrashes = 0 }},
 		{"slow reads", func(_ *Program, c *coverage) { c.WithoutFetches = 2 }},
 		{"slow disks.*\nlate results", func(p *Program, _ *coverage) { p.SyncTime = 0 }},
@@ -79,7 +84,7 @@ func TestProgramSaysWhatItHasNotTested(t *testing.T) {
 			Writes: 9, Reads: 9, FollowerWrites: 1, FollowerReads: 1, Operations: 1, Crashes: 1, DiskCrashes: 1, Outages: 1, LongOutages: 1,
 			Overwrites: 1, Compacted: 1, CompactedStarts: 1, Snapshots: 1, CatchUpSnapshots: 1, LostSnapshots: 1,
 			Joins: 1, Removals: 1, NewLeaders: 1, Watched: 1, OnFS: 1, Linearizable: 1,
-			Silenced: 1, SilentSnapshots: 1,
+			DiskFailures: 1, Silenced: 1, SilentSnapshots: 1,
 		}
 		var total coverage
 		total.Add(run)

@@ -18,6 +18,12 @@ func TestProgram(t *testing.T) {
 	rafttest.Program{Start: startOn, SyncTime: 2 * time.Millisecond, Seed: seeds[0], ExtraFaults: rafttest.SilentConnections}.Check(t, len(seeds))
 }
 
+func TestProgramWithExtraFaults(t *testing.T) {
+	const all = rafttest.DiskErrors | rafttest.FatalSyncs | rafttest.SilentConnections | rafttest.FlippedBits
+	seeds := tier.Seeds(tier.Size(1, 100))
+	rafttest.Program{Start: startOn, SyncTime: 2 * time.Millisecond, Seed: seeds[0], ExtraFaults: all}.Check(t, len(seeds))
+}
+
 // startOn starts a member as main does, but on the network and the disk of the test.
 func startOn(s rafttest.Server) (rafttest.Process, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)

@@ -42,6 +42,11 @@ func (f filteredFile) Sync() error {
 }
 
 func (c *caller) openLog(logger *slog.Logger) (err error) {
+	if c.has("own files") {
+		c.files, err = openOwnFiles(c)
+		c.log = c.files
+		return err
+	}
 	c.syncs = &syncFilter{FS: c.FS}
 	if c.has("real files") {
 		c.syncs = &syncFilter{FS: raftlog.OS(), drops: true}
@@ -97,8 +102,11 @@ func (c *caller) save(rd raft.Ready) error {
 }
 
 func (c *caller) write(rd raft.Ready) error {
+	if c.files != nil {
+		return c.files.save(rd)
+	}
 	var batch raftlog.Batch
-	if err := batch.Save(c.log, rd.Snapshot, rd.Entries, rd.HardState); err != nil || batch.Size() == 0 {
+	if err := batch.Save(c.disk.Group(1), rd.Snapshot, rd.Entries, rd.HardState); err != nil || batch.Size() == 0 {
 		return err
 	}
 	return c.disk.Write(&batch)
@@ -136,13 +144,16 @@ func (c *caller) compact() error {
 	if c.has("nil ConfState") {
 		conf = nil
 	}
-	var batch raftlog.Batch
-	if err := batch.CreateSnapshot(c.log, index, conf, data); err != nil {
-		return err
-	}
-	if err := batch.Compact(c.log, upTo); err != nil {
-		return err
-	}
 	c.snapshotAt = index
+	if c.files != nil {
+		return c.files.compact(index, conf, data)
+	}
+	var batch raftlog.Batch
+	if err := batch.CreateSnapshot(c.disk.Group(1), index, conf, data); err != nil {
+		return err
+	}
+	if err := batch.Compact(c.disk.Group(1), upTo); err != nil {
+		return err
+	}
 	return c.disk.Write(&batch)
 }

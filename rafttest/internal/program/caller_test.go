@@ -28,7 +28,9 @@ type caller struct {
 	quirks []string
 	node   node
 	disk   *raftlog.Log
-	log    *raftlog.Group
+	log    raft.Storage
+	// files takes the place of disk, with the quirk "own files".
+	files *ownFiles
 	// syncs lets quirks drop the syncs of the log.
 	syncs *syncFilter
 	// sending is held during each transmission, if all peers share one sender.
@@ -82,6 +84,9 @@ func counters() *cluster.Workload {
 
 func (c *caller) start(logger *slog.Logger) (err error) {
 	if err := c.openLog(logger); err != nil {
+		if c.has("panics if it cannot start") {
+			panic(err)
+		}
 		return err
 	}
 	snapshot, _ := c.log.Snapshot() // there may be none
@@ -129,6 +134,9 @@ func (c *caller) Close() error {
 	c.node.Stop()
 	err := c.Listener.Close()
 	c.running.Wait()
+	if c.files != nil {
+		return err
+	}
 	return errors.Join(err, c.disk.Close())
 }
 
@@ -160,8 +168,10 @@ func (c *caller) loop() {
 			c.send(rd.Messages)
 			if c.has("a worker") {
 				work <- rd
+			} else if err := c.handle(rd); err != nil && c.has("ends its loop after an error") {
+				return
 			} else {
-				c.Fail(c.handle(rd))
+				c.Fail(err)
 			}
 		}
 	}

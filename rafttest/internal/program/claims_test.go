@@ -67,7 +67,7 @@ func TestContractClaims(t *testing.T) {
 			{rule.DeliverEventually, "one sender for all peers", ""},
 		}...)
 	}
-	var planted []simtest.PlantedBug
+	planted := diskErrorBugs()
 	for _, bug := range bugs {
 		planted = append(planted, simtest.PlantedBug{Rule: bug.rule, Name: bug.quirks, Find: bug.find})
 	}

@@ -89,6 +89,9 @@ func (p *process) cutOff(how ending) bool {
 // leave sets the disks of the next process.
 func (p *process) leave(left remains, when string) {
 	s, r := p.server, p.server.run
+	if p.ending != killed {
+		p.beforePowerCut(left.files)
+	}
 	switch p.ending {
 	case powerLost:
 		left.files.PowerFailure(nil, 0)

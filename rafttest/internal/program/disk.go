@@ -46,7 +46,13 @@ type disk struct {
 	renamed map[string]uint64
 }
 
-func newDisk(files *memfs.FS, before func(memfs.OpKind)) *disk {
+// medium is a memfs.FS or a faultyFS.
+type medium interface {
+	raftlog.FS
+	BeginSyncDir(dir string) (finish func() error)
+}
+
+func newDisk(files medium, before func(memfs.OpKind)) *disk {
 	return &disk{FS: files, beginSyncDir: files.BeginSyncDir, before: before, written: map[string]uint64{}, renamed: map[string]uint64{}}
 }
 

@@ -63,6 +63,15 @@ var episodes = []episode{
 	{"silenceLeader", (*run).silenceLeader, SilentConnections},
 	{"silenceMember", (*run).silenceMember, SilentConnections},
 	{"silenceSnapshot", (*run).silenceSnapshot, SilentConnections},
+	{"failWrites", surveying(DiskErrors, (*survey).failWrites), DiskErrors},
+	{"failVotes", surveying(DiskErrors, (*survey).failVotes), DiskErrors},
+	{"failSnapshots", surveying(DiskErrors, (*survey).failSnapshots), DiskErrors},
+	{"failStarts", surveying(DiskErrors, (*survey).failStarts), DiskErrors},
+	{"fillDisk", surveying(DiskErrors, (*survey).fillDisk), DiskErrors},
+	{"dieInWrites", surveying(FatalSyncs, (*survey).failWrites), FatalSyncs},
+	{"dieInVotes", surveying(FatalSyncs, (*survey).failVotes), FatalSyncs},
+	{"dieInSnapshots", surveying(FatalSyncs, (*survey).failSnapshots), FatalSyncs},
+	{"dieInStarts", surveying(FatalSyncs, (*survey).failStarts), FatalSyncs},
 }
 
 // plan is what a run does after its start.

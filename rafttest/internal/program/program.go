@@ -23,6 +23,10 @@
 //	episodes.go  the faults; snapshots.go and members.go have more
 //	silence.go   silent connections
 //	fetches.go   slow reads
+//	diskerrors.go   the episodes in which operations of a disk fail
+//	sabotage.go     chooses those operations
+//	faultyfs.go     lets them fail
+//	diskfailure.go  follows what a member does afterwards, to explain a loss
 //	recovery.go  the check after each episode
 //	coverage.go  counts what a run has tested
 //	shrink.go    looks for a shorter run with the same failure
@@ -120,6 +124,10 @@ type Coverage struct {
 	WithoutFetches int
 	// OnRealFiles counts the runs with files below Server.Dir, and BetweenRealWrites the crashes amid writes to those.
 	OnRealFiles, BetweenRealWrites int
+	// DiskFailures counts the processes that have met a failed operation of Server.FS.
+	DiskFailures int
+	// DiskUses has the kinds of operations that could have failed, such as "a sync of wal-*", and whether one did.
+	DiskUses map[string]bool
 }
 
 // Add adds the counts of another run.
@@ -150,6 +158,13 @@ func (c *Coverage) Add(other Coverage) {
 	c.BetweenRealWrites += other.BetweenRealWrites
 	c.Linearizable += other.Linearizable
 	c.WithoutFetches += other.WithoutFetches
+	c.DiskFailures += other.DiskFailures
+	if c.DiskUses == nil {
+		c.DiskUses = map[string]bool{}
+	}
+	for use, failed := range other.DiskUses {
+		c.DiskUses[use] = c.DiskUses[use] || failed
+	}
 }
 
 // run is one seed. The driver is the goroutine that performs its episodes.
@@ -176,6 +191,8 @@ type run struct {
 	traps   traps
 	sampler sampler
 	journal journal
+
+	sabotage sabotage
 
 	// plan does not change after the start.
 	plan plan
@@ -247,7 +264,7 @@ func (r *run) perform(e episode) {
 
 // fail ends the run. Only the first failure counts.
 func (r *run) fail(f rule.Finding, suspects ...rule.Finding) {
-	r.journal.fail(f, suspects)
+	r.journal.fail(r.blameDisk(f, suspects))
 	r.cancel()
 }
 

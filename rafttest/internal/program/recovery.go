@@ -119,7 +119,7 @@ func (r *run) requireProgress(broken rule.Rule, when string, absent *server) {
 			}
 			r.watch.ForgetLosses()
 		case waited > r.clock.patience():
-			suspects := slices.Concat(r.watch.SuspectsInLoops(halfway), r.net.suspects(len(present)),
+			suspects := slices.Concat(r.suspectIdleProcess(), r.watch.SuspectsInLoops(halfway), r.net.suspects(len(present)),
 				r.suspectUnknownLeader(present), r.watch.SuspectsInLinks(halfway))
 			r.fail(broken.Findingf("for %v %s, %.300v%s", r.clock.patience(), when, problem, describeMembers(present)), suspects...)
 		}

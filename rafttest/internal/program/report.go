@@ -110,6 +110,18 @@ func (r *run) noteEpisode(e episode) {
 	r.journal.events = append(r.journal.events, event{at: r.clock.now(), text: "the episode " + e.name + " begins", beginsEpisode: true})
 }
 
+// episodeBegan returns the time at which the last episode before another time began.
+func (j *journal) episodeBegan(before time.Duration) time.Duration {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for _, e := range slices.Backward(j.events) {
+		if e.beginsEpisode && e.at <= before {
+			return e.at
+		}
+	}
+	return 0
+}
+
 func (j *journal) fail(f rule.Finding, suspects []rule.Finding) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -52,6 +53,11 @@ type process struct {
 	excused atomic.Bool
 	// gaveUp is set before such a kill. If api is nil after it, the process has refused to start.
 	gaveUp atomic.Bool
+	// faulty is nil unless operations of the disk may fail. failure is the first that did.
+	faulty  *faultyFS
+	failure atomic.Pointer[diskFailure]
+	// snapshot is the index of the last snapshot that the process has got from a leader.
+	snapshot atomic.Uint64
 
 	crashed atomic.Bool
 	// ctx is cancelled when the crash is complete. Then ending is set.
@@ -126,7 +132,12 @@ func (s *server) switchOff(how ending) {
 func (s *server) start(files *memfs.FS) *process {
 	r := s.run
 	p := &process{server: s, files: files, net: r.net.spawn(s.id), started: time.Now()}
-	p.disk = newDisk(files, p.beforeDiskOp)
+	var below medium = files
+	if r.ExtraFaults&(DiskErrors|FatalSyncs) != 0 {
+		p.faulty = newFaultyFS(files, p)
+		below = p.faulty
+	}
+	p.disk = newDisk(below, p.beforeDiskOp)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.excused.Store(s.excused.Load())
 	s.check(p.net.Listen(addressOf(s.id)))
@@ -175,7 +186,8 @@ func (p *process) stopped(what string, err error) {
 	case p.Crashed():
 	case p.excused.Load():
 		p.gaveUp.Store(true)
-		p.crash(killed, fmt.Sprintf(", because it %s: %.120q", what, err))
+		reason := strings.ReplaceAll(err.Error(), string(s.dir)+string(filepath.Separator), "")
+		p.crash(killed, fmt.Sprintf(", because it %s: %.120q", what, reason))
 	case !s.leaving.Load() && !s.run.watch.WasRemoved(s.raftID()):
 		s.run.fail(rule.Recovery.Findingf("member %d %s: %v", s.name(), what, err))
 	}
@@ -258,9 +270,11 @@ func (p *process) Notice(e watch.Event) {
 	case watch.Leads:
 		r.note("member %d leads term %d", s.name(), e.Number)
 	case watch.GetsSnapshot:
+		p.snapshot.Store(e.Number)
 		r.note("member %d gets a snapshot at index %d", s.name(), e.Number)
 	}
 	r.countEvent(s, e)
+	p.followFailure(e)
 	// A missing sync proves nothing, because the log may be elsewhere. A power failure shows whether data are lost.
 	if e.Unsynced && r.traps.mayProbe(e.Kind) {
 		p.crash(powerLost, afterAck)

@@ -25,7 +25,7 @@ func (r *run) outrun(absent *server) bool {
 	if !r.habits.watched {
 		return r.writeUntil(maxLag/4, func() bool { return false })
 	}
-	if !r.forceCompaction(absent) {
+	if !r.awaitCompaction(r.present(absent), func(s *server) bool { return s.hasOutrun(absent) }) {
 		return false
 	}
 	for changes := 0; !r.writeUntil(60, func() bool { return r.leader().hasOutrun(absent) }); changes++ {
@@ -37,18 +37,17 @@ func (r *run) outrun(absent *server) bool {
 	return true
 }
 
-// forceCompaction writes, and then waits, until any member has compacted entries that an absent one lacks.
-func (r *run) forceCompaction(absent *server) bool {
-	others := r.present(absent)
-	if r.habits.keepsLog || len(others) == 0 {
+// awaitCompaction writes, and then waits, until any of some members has compacted its log far enough.
+func (r *run) awaitCompaction(servers []*server, hasCompacted func(*server) bool) bool {
+	if r.habits.keepsLog || len(servers) == 0 {
 		return false
 	}
-	compacted := func() bool { return slices.ContainsFunc(others, func(s *server) bool { return s.hasOutrun(absent) }) }
-	before := absent.status().Committed
+	compacted := func() bool { return slices.ContainsFunc(servers, hasCompacted) }
+	before := servers[0].status().Committed
 	if r.writeUntil(maxLag, compacted) {
 		return true
 	}
-	if absent.status().Committed < before+maxLag {
+	if servers[0].status().Committed < before+maxLag {
 		return false // the writes have failed
 	}
 	// The program may compact on a timer.

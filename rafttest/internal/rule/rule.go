@@ -14,6 +14,9 @@ const (
 	SyncAtStart           Rule = "SyncAtStart"
 	SnapshotMatchesIndex  Rule = "SnapshotMatchesIndex"
 	CompactBehindSnapshot Rule = "CompactBehindSnapshot"
+	CheckDiskErrors       Rule = "CheckDiskErrors"
+	NeverRetrySync        Rule = "NeverRetrySync"
+	StopOrRecover         Rule = "StopOrRecover"
 )
 
 // The rules for a loop.
@@ -68,6 +71,9 @@ var Fixes = map[Rule]string{
 	SyncAtStart:           "When you open the storage, cut off a torn last write. Write again all data whose sync may have failed, because a second sync may skip it. Then sync the files and their directory.",
 	SnapshotMatchesIndex:  "Take a snapshot's data, index, term and ConfState from the same applied entry. A restored snapshot also replaces your ConfState.",
 	CompactBehindSnapshot: "Store the snapshot first, and compact at most up to its index.",
+	CheckDiskErrors:       "Check the error of each write, sync, creation and rename, in every file. After one, stop the member, and acknowledge or delete nothing that relies on that operation.",
+	NeverRetrySync:        "After a failed sync, stop the member, or write the data again. A second sync succeeds without writing it.",
+	StopOrRecover:         "After a disk error, either end the whole process, or resume all work once the disk works. Do not let only a loop or a worker end. In the test, pass the error to Server.Fail.",
 
 	SamePeers:        "Bootstrap all initial members with the same peers. Start a member that joins later with RestartNode.",
 	ResumeAtApplied:  "At start, restore the state machine, set Config.Applied to its last index, and let InitialState return the ConfState of that index.",

@@ -45,6 +45,8 @@ type Status struct {
 	Term  uint64
 	// Writing is set if a write with MustSync waits for its acknowledgement.
 	Writing bool
+	// Saving is the kind of event that the acknowledgement of the first such write will be, once the caller has received it. Else it is 0.
+	Saving EventKind
 	// First and Last are the bounds of the log.
 	First, Last uint64
 	// Applying is the last index that was offered to the state machine, and Applied the last acknowledged one.
@@ -85,8 +87,8 @@ func (c *Cluster) Status(id uint64) Status {
 		Writing:  m.writes.count(m.writes.promisedMark) < len(m.writes.pending),
 		Applying: m.applying, Applied: m.applied, Committed: c.committed.last(), Conf: m.inForce.Config,
 		Ticks: m.signs.ticks, ElectionTick: m.start.electionTick, Proposals: m.signs.proposals, Returned: m.signs.returned, Stopped: m.signs.stopped,
-		Fetches: m.start.fetches,
-		taken:   m.signs.taken, orphans: m.signs.orphans, ackedMark: m.writes.promisedMark,
+		Fetches: m.start.fetches, Saving: m.writes.saving(m.takenMark),
+		taken: m.signs.taken, orphans: m.signs.orphans, ackedMark: m.writes.promisedMark,
 		origin: m.signs.origin, oddStart: c.oddStart, repeated: c.committed.repeated,
 	}
 }

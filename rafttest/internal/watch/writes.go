@@ -134,6 +134,14 @@ func (ws *writes) promise(mark uint64, disk Server) (events []Event) {
 	return events
 }
 
+// saving returns the kind of the first write up to a mark that is not acknowledged, or 0.
+func (ws *writes) saving(mark uint64) EventKind {
+	if i := ws.count(ws.promisedMark); i < ws.count(mark) {
+		return ws.pending[i].kind
+	}
+	return 0
+}
+
 // count returns the number of pending writes up to a mark.
 func (ws *writes) count(mark uint64) int {
 	return sort.Search(len(ws.pending), func(i int) bool { return ws.pending[i].mark > mark })
