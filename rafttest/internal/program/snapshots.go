@@ -114,7 +114,9 @@ func (r *run) compactWhileLagging() {
 		return
 	}
 	before := s.status()
-	hasAll := trigger(func(m moment) bool { return m.event.Kind == watch.AcksEntries && s.status().Last >= before.Last+entries })
+	hasAll := trigger(func(m moment) bool {
+		return m.event.Kind == watch.AcksEntries && s.status().Last >= before.Last+entries
+	})
 	r.traps.set(hasAll.on(s), func(m moment) {
 		s.off.Store(true)
 		m.crash(killed, m.describe())
