@@ -64,7 +64,17 @@ class Details {
       }, `entry ${c.index} on member ${run.name(c.member)}`))) : null],
       ['messages', (v.messages || []).length > 0
         ? v.messages.map((number) => h('div', {}, this.messageLink(number))) : null],
+      ['before that', this.lastNotes(v.event)],
     ]);
+  }
+
+  // lastNotes links to the last notes before a place. It returns null if there are none.
+  lastNotes(before) {
+    const maxLines = 20;
+    const {events, notes} = this.run;
+    const places = notes.filter((place) => place < before).slice(-maxLines);
+    if (places.length === 0) return null;
+    return places.map((place) => h('div', {}, this.link(place, `${(events[place].at / 1e6).toFixed(3)}s`), ' ', events[place].text));
   }
 
   // messageNote shows the contents of an event's message, and a link to the event that sent it.

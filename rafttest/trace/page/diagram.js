@@ -256,18 +256,19 @@ class Diagram {
       const event = this.run.events[place];
       if (!event.member) continue;
       this.context.globalAlpha = this.fade(place) * this.memberFade(event.member);
-      this.drawMark(event, this.x(event.member), this.y(place));
+      const kind = place === this.run.violation?.event ? 'fail' : event.kind;
+      this.drawMark(event, kind, this.x(event.member), this.y(place));
       if (event.state) this.drawTerm(place, event);
     }
   }
 
-  drawMark(event, x, y) {
+  drawMark(event, kind, x, y) {
     const c = this.context;
     const role = roleOf(event.state || this.run.stateAt(event.member, this.view.cursor));
     c.lineWidth = 1.5;
     c.strokeStyle = this.palette.paper;
     c.fillStyle = event.state ? this.palette.role[role] : this.palette.muted;
-    switch (event.kind) {
+    switch (kind) {
       case 'fail':
         c.strokeStyle = this.palette.broken;
         c.lineWidth = 2.5;

@@ -24,6 +24,9 @@ const kindTexts = {
   report: 'The transport reports to a member whether its messages arrived.',
   network: 'Links between members are cut or healed.',
   disk: 'A disk is lost or damaged.',
+  note: 'The test causes a fault, or sees an important change. The text of the failure lists the last of these events.',
+  ready: 'The member hands work to its program: entries to save, or messages to send.',
+  receive: 'A message arrives that matches none of the sent ones on this page. A transport may merge or split appends.',
   phase: 'A part of the run begins.',
   otherwise: 'From here on, this version of the library does not behave as the recorded one. The next events show what this version does with the same inputs.',
   fail: 'A rule that must always hold is broken.',
@@ -52,5 +55,6 @@ const roleTexts = {
   'pre-candidate': 'asks whether it could win an election',
   candidate: 'asks for votes in a new term',
   leader: 'leads, and adds entries to the log',
+  running: 'runs, but its role is not known',
   down: 'does not run',
 };

@@ -132,10 +132,10 @@ function memberWords(run, member, state) {
   return [
     h('b', {class: 'chip', 'data-role': role}, run.name(member)),
     h('span', {class: 'role'}, state && state.paused ? `${role}, paused` : role),
-    state && state.up ? h('span', {class: 'term', style: `--hue:${termHue(state.term)}`},
+    isKnown(state) && state.up ? h('span', {class: 'term', style: `--hue:${termHue(state.term)}`},
       h('span', {class: 'word'}, 'term '), `${state.term}`) : null,
-    state && state.up
+    isKnown(state) && state.up
       ? h('span', {class: 'facts'}, `commit ${state.commit} · applied ${state.applied}` + (state.vote ? ` · vote ${run.name(state.vote)}` : ''))
-      : h('span', {class: 'facts'}, state ? `on disk up to ${state.durable}` : ''),
+      : h('span', {class: 'facts'}, isKnown(state) ? `on disk up to ${state.durable}` : ''),
   ].filter(Boolean);
 }

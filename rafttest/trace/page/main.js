@@ -58,7 +58,6 @@ class App {
     document.documentElement.style.setProperty('--row', `${this.rowHeight}px`);
     document.body.classList.toggle('tight', room < 54);
     document.body.classList.toggle('many', this.run.lanes > 6);
-    this.timeline.resize();
   }
 
   resized() {

@@ -43,6 +43,8 @@ class Overview {
       c.fillStyle = palette.accent;
       for (const place of view.causes) c.fillRect(this.x(place), this.height - 5, 1.5, 4);
     }
+    c.fillStyle = palette.message.vote;
+    for (const place of this.run.notes) c.fillRect(this.x(place) - 1, this.height - 6, 2, 6);
     this.drawPhases(c, palette, width);
     if (this.run.violation) {
       const x = this.x(this.run.violation.event);

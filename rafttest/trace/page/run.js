@@ -73,11 +73,22 @@ function votersOf(config) {
   return one && !/outgoing/.test(config) ? one[1].trim().split(/\s+/).length : 0;
 }
 
+// labelsOf shortens long ids to their first or last digits, if these tell them apart.
+function labelsOf(names) {
+  const cuts = [(name) => `${name.slice(0, 4)}…`, (name) => `…${name.slice(-4)}`];
+  const choices = cuts.map((cut) => names.map((name) => (name.length > 8 ? cut(name) : name)));
+  return choices.find((labels) => new Set(labels).size === names.length) || names;
+}
+
+// isKnown is false for a member of which the trace says only whether it runs.
+const isKnown = (state) => Boolean(state) && state.role !== 'running';
+
 class Run {
   constructor(data) {
     this.title = data.title;
     this.info = data.info || [];
     this.names = data.names || [];
+    this.labels = labelsOf(this.names);
     this.lanes = (data.members || []).length;
     this.events = data.events || [];
     this.messages = data.messages || [];
@@ -87,6 +98,7 @@ class Run {
     this.events.forEach((event, place) => {
       if (event.state) this.histories[event.member].add(place, event.state);
     });
+    this.notes = this.events.flatMap((event, place) => (event.kind === 'note' ? [place] : []));
     this.elections = this.findElections();
     this.timers = this.findTimers();
     this.messages.forEach((message, i) => {
@@ -116,7 +128,7 @@ class Run {
   // leader. A span lasts from one restart of the election timer to the next.
   findTimers() {
     const timers = Array.from({length: this.lanes + 1}, () => []);
-    const waits = (state) => Boolean(state) && state.up && state.role !== 'leader';
+    const waits = (state) => isKnown(state) && state.up && state.role !== 'leader';
     const state = [];
     this.events.forEach((event, place) => {
       if (!event.member || event.member > this.lanes) return;
@@ -133,6 +145,8 @@ class Run {
   }
 
   name(member) { return member ? this.names[member - 1] : 'nobody'; }
+
+  label(member) { return this.labels[member - 1]; }
 
   message(number) { return this.messages[number - 1]; }
 

@@ -56,6 +56,7 @@ class Timeline {
     const top = this.box.scrollTop;
     this.drawHeads(view);
     this.drawRows(top, view);
+    this.resize(); // the heads and the overview get their heights only when they are drawn
     this.diagram.draw(this.rows, top, view);
     if (this.rows.length > 0) {
       this.box.setAttribute('aria-activedescendant', `row-${this.rows.places[this.rows.rowUpTo(view.cursor)]}`);
@@ -72,7 +73,7 @@ class Timeline {
       head.setAttribute('aria-label', `member ${this.run.name(i + 1)}, ${role}: show its events`);
       head.title = `${this.run.name(i + 1)} ${role === 'not there' ? 'is not there' : roleTexts[role] || `is ${role}`}; press to hide or show its events`;
       head.replaceChildren(...[h('b', {}, this.run.name(i + 1)), h('span', {}, shortRole(role)),
-        state && state.up ? h('span', {class: 'term', style: `--hue:${termHue(state.term)}`}, `${state.term}`) : null,
+        isKnown(state) && state.up ? h('span', {class: 'term', style: `--hue:${termHue(state.term)}`}, `${state.term}`) : null,
       ].filter(Boolean));
     });
   }
@@ -167,7 +168,7 @@ function eventText(run, place) {
   return [
     run.elections.has(place) ? h('span', {class: 'change', 'data-role': 'leader'}, electionText(run, place)) : null,
     m && h('span', {class: `type of-${messageClass(m.type)}`}, shortType(m.type)),
-    m && h('span', {class: 'way'}, `${run.name(m.from)}→${run.name(m.to)}`),
+    m && h('span', {class: 'way'}, `${run.label(m.from)}→${run.label(m.to)}`),
     m && m.copyOf ? h('span', {class: 'note'}, 'copy') : null,
     m && m.endAt === place ? h('span', {class: 'note delay'}, formatSpan(event.at - run.events[m.sentAt].at)) : null,
     event.msg || !event.text ? null : h('span', {class: 'text'}, event.text),
@@ -183,7 +184,8 @@ function sentText(run, numbers) {
   const byType = new Map();
   for (const number of numbers) {
     const m = run.message(number);
-    byType.set(m.type, [...(byType.get(m.type) || []), run.name(m.to)]);
+    const lost = m.fate === 'dropped' && m.endAt < 0 ? ' (lost)' : '';
+    byType.set(m.type, [...(byType.get(m.type) || []), run.label(m.to) + lost]);
   }
   return [...byType].map(([type, to]) => `${shortType(type)} to ${to.join(', ')}`).join('; ');
 }

@@ -66,6 +66,7 @@ function changes(run, before, after) {
   if (Boolean(old.paused) !== Boolean(after.paused)) {
     add('paused', Boolean(old.paused), Boolean(after.paused), after.paused ? 'paused' : 'resumed');
   }
+  if (!isKnown(after)) return list;
   if (after.up) {
     addKnown('term', old.term, after.term, `term ${after.term}`);
     addKnown('vote', run.name(old.vote || 0), run.name(after.vote || 0), after.vote ? `vote ${run.name(after.vote)}` : null);
@@ -118,6 +119,7 @@ function summary(run, place) {
 
 function fateText(run, message) {
   const took = message.endAt >= 0 ? run.events[message.endAt].at - run.events[message.sentAt].at : 0;
+  if (message.fate === 'dropped' && message.endAt < 0) return 'did not arrive';
   switch (message.fate) {
     case 'delivered': return `arrived after ${formatSpan(took)}`;
     case 'dropped': return `lost after ${formatSpan(took)}`;
