@@ -29,6 +29,7 @@ func (r *raft) observeOffer(rd *Ready) {
 	r.observer.Offered(corehooks.Ready{
 		HardState: rd.HardState, Entries: rd.Entries, Snapshot: rd.Snapshot, CommittedEntries: rd.CommittedEntries,
 		Messages: rd.Messages, MustSync: rd.MustSync, Mark: rd.Mark, Leads: r.state == StateLeader,
+		Role: r.state.String(), Lead: r.lead,
 	})
 }
 

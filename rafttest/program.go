@@ -155,6 +155,7 @@ const maxProgramMembers = 9
 
 // Check performs n runs, with consecutive seeds. At the first failure, it looks for the fewest episodes that break the same
 // rule. Then it ends the test with that rule, the last events, and the values of Seed and Only that repeat them. A run in which no write succeeds is a failure too.
+// With go test -artifacts, it also writes that run as a web page into [testing.T.ArtifactDir].
 //
 // Check logs what it has tested and what it could not, which go test -v shows. Do not call it inside synctest.Test.
 func (p Program) Check(t *testing.T, n int) {
@@ -196,7 +197,10 @@ func failShortened(t *testing.T, cfg program.Config, f *program.Failure) {
 	if cfg.Only != "" {
 		only = fmt.Sprintf(", and Program.Only to %q", cfg.Only)
 	}
-	t.Fatalf("rafttest: seed %d: %v\nTo repeat the faults, set Program.Seed to %d%s. The rules: %s", cfg.Seed, f, cfg.Seed, only, rule.Manual)
+	repeat := fmt.Sprintf("set Program.Seed to %d%s", cfg.Seed, only)
+	t.Errorf("rafttest: seed %d: %v\nTo repeat the faults, %s. The rules: %s", cfg.Seed, f, repeat, rule.Manual)
+	offerPage(t, cfg, f, repeat)
+	t.FailNow()
 }
 
 func (p Program) problem(n int) string {
@@ -225,6 +229,6 @@ func (p Program) config(seed uint64) program.Config {
 	}
 	return program.Config{
 		Start: start, Members: p.Members, SyncTime: p.SyncTime, Timeout: p.Timeout, Workload: p.Workload, Seed: seed,
-		ExtraFaults: program.Faults(p.ExtraFaults), Only: p.Only,
+		ExtraFaults: program.Faults(p.ExtraFaults), Only: p.Only, Record: wantsPages(),
 	}
 }

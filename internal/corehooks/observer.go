@@ -38,6 +38,9 @@ type Ready struct {
 	Mark             uint64
 	// Leads is set if the member is the leader.
 	Leads bool
+	// Role is the name of the raft.StateType, and Lead the leader that the member knows.
+	Role string
+	Lead uint64
 }
 
 // SlowReads delays the fetches of a member, in the places where its caller holds no lock or need

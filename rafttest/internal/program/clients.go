@@ -38,6 +38,7 @@ func (r *run) request(s *server, in cluster.Operation, timeout time.Duration) er
 	}
 	when := &circumstances{member: s.name(), call: s.status()}
 	op := porcupine.Operation{Input: in, Output: []byte(nil), Call: r.history.begin(), Metadata: when}
+	answered := r.recording.call(s, in, when)
 	var answer []byte
 	var result error
 	err := errDown
@@ -59,6 +60,7 @@ func (r *run) request(s *server, in cluster.Operation, timeout time.Duration) er
 	case when.answer.Proposals > when.call.Proposals:
 		r.history.doubt(op)
 	}
+	answered(op.Output.([]byte), err)
 	return err
 }
 

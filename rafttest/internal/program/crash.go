@@ -109,6 +109,7 @@ func (p *process) leave(left remains, when string) {
 }
 
 func (p *process) end(when string) {
+	p.server.run.recording.end(p)
 	p.server.run.note("member %d %s%s", p.server.name(), p.ending, when)
 	p.cancel()
 }

@@ -16,3 +16,10 @@ func Hurry(t *testing.T) {
 func DefaultEpisodes() string {
 	return plan{interruptsBootstrap: true, order: episodesWith(0)}.String()
 }
+
+// LimitPages sets the sizes of recordings and pages. The test must not be parallel.
+func LimitPages(t *testing.T, recording, page int) {
+	usualRecording, usualPage := recordingSize, pageSize
+	recordingSize, pageSize = recording, page
+	t.Cleanup(func() { recordingSize, pageSize = usualRecording, usualPage })
+}

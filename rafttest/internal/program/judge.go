@@ -23,6 +23,7 @@ func (r *run) judge() Result {
 	if result.Failure != nil {
 		result.Failure.legend = r.ids.legend()
 		result.Failure.notePlan(r.plan)
+		result.Failure.Trace = r.traceOf(result.Failure)
 	}
 	return result
 }
@@ -56,7 +57,9 @@ func (r *run) explain(verdict cluster.Verdict) *Failure {
 		suspects = append(suspects, rule.Setup.Findingf("this was before any fault: does the Workload's Model fit your commands and answers?"))
 	}
 	earlier := slices.DeleteFunc(slices.Clone(r.journal.events), func(e event) bool { return e.at > when.at })
-	return newFailure(f, suspects, earlier)
+	failure := newFailure(f, suspects, earlier)
+	failure.wrong = when
+	return failure
 }
 
 // suspectEarlyAnswer looks for a write that was acknowledged although none of the member's proposals came back meanwhile.

@@ -30,6 +30,8 @@
 //	recovery.go  the check after each episode
 //	coverage.go  counts what a run has tested
 //	shrink.go    looks for a shorter run with the same failure
+//	recording.go what happens in a run, if a page is wanted
+//	page.go      turns that into a trace
 //	report.go    the timeline, and the text of a failure
 package program
 
@@ -61,6 +63,8 @@ type Config struct {
 
 	ExtraFaults Faults
 	Only        string
+	// Record lets a Failure have a Trace.
+	Record bool
 }
 
 // Server is rafttest.Server.
@@ -191,6 +195,8 @@ type run struct {
 	traps   traps
 	sampler sampler
 	journal journal
+	// recording is nil without Config.Record.
+	recording *recording
 
 	sabotage sabotage
 
@@ -210,6 +216,9 @@ func newRun(cfg Config, root string) *run {
 	r := &run{Config: cfg, root: root, defaultWorkload: cfg.Workload == nil, stopClients: func() {}}
 	r.Workload = cluster.CompleteWorkload(cfg.Workload, false)
 	r.watch = watch.New(func(f rule.Finding) { r.fail(f) })
+	if cfg.Record {
+		r.startRecording()
+	}
 	return r
 }
 
@@ -264,6 +273,7 @@ func (r *run) perform(e episode) {
 
 // fail ends the run. Only the first failure counts.
 func (r *run) fail(f rule.Finding, suspects ...rule.Finding) {
+	r.recording.stop()
 	r.journal.fail(r.blameDisk(f, suspects))
 	r.cancel()
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/rafttest/internal/rule"
+	"github.com/raft/raft/rafttest/trace"
 )
 
 // These limits keep a failure within one screen.
@@ -23,6 +24,10 @@ type Failure struct {
 	rule.Finding
 	// Suspects are possible causes, the likeliest first.
 	Suspects []rule.Finding
+	// Trace shows the run. It is nil without Config.Record.
+	Trace *trace.Trace
+	// wrong is the call with the wrong answer, or nil.
+	wrong    *circumstances
 	timeline []event
 	legend   string
 	// begun is the part of the plan that had begun.
@@ -99,12 +104,15 @@ type journal struct {
 
 // note adds an event to the timeline.
 func (r *run) note(format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	r.recording.note(noteKind, text)
 	r.journal.mu.Lock()
 	defer r.journal.mu.Unlock()
-	r.journal.events = append(r.journal.events, event{at: r.clock.now(), text: fmt.Sprintf(format, args...)})
+	r.journal.events = append(r.journal.events, event{at: r.clock.now(), text: text})
 }
 
 func (r *run) noteEpisode(e episode) {
+	r.recording.note(trace.Phase, e.name)
 	r.journal.mu.Lock()
 	defer r.journal.mu.Unlock()
 	r.journal.events = append(r.journal.events, event{at: r.clock.now(), text: "the episode " + e.name + " begins", beginsEpisode: true})

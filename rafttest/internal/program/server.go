@@ -141,6 +141,7 @@ func (s *server) start(files *memfs.FS) *process {
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.excused.Store(s.excused.Load())
 	s.check(p.net.Listen(addressOf(s.id)))
+	r.recording.start(s)
 	s.process.Store(p)
 
 	var api Process

@@ -13,6 +13,7 @@
 //	entries.go    checksums of entries and buffers
 //	fetches.go    the reads that a member leaves to its caller
 //	links.go      messages
+//	steps.go      describes what members do, for a page
 //	status.go     what a driver of faults may ask; suspects
 package watch
 
@@ -27,6 +28,9 @@ import (
 
 // Cluster watches the members of one Raft group. It is safe for concurrent use.
 type Cluster struct {
+	// Record, if set before the first Attach, gets the steps of all members. It must not call the Cluster.
+	Record func(Step)
+
 	report func(rule.Finding)
 
 	// mu guards the Cluster and its members. It is never held during a call of a Storage, of Notice or of report.
@@ -120,7 +124,12 @@ func (c *Cluster) Attach(cfg *raft.Config, server Server) {
 	if server == nil {
 		server = realServer{}
 	}
-	observe := func(s corehooks.Start) corehooks.Observer { return c.start(s, server) }
+	observe := func(s corehooks.Start) corehooks.Observer {
+		if c.Record != nil {
+			return c.startRecorded(s, server)
+		}
+		return c.start(s, server)
+	}
 	cfg.Logger = slog.New(corehooks.Carrier{Handler: handler, Observe: observe})
 }
 
