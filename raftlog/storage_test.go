@@ -2,6 +2,7 @@ package raftlog_test
 
 import (
 	"math/rand/v2"
+	"syscall"
 	"testing"
 
 	"github.com/raft/raft/internal/testing/strictstore"
@@ -48,6 +49,16 @@ func (s *store) FailAfter(n int) {
 	s.fs.Fault = func(op memfs.Op) error {
 		if op.Number > last {
 			return memfs.ErrPower
+		}
+		return nil
+	}
+}
+
+func (s *store) FailOnly(n int) {
+	failing := s.fs.Ops() + n + 1
+	s.fs.Fault = func(op memfs.Op) error {
+		if op.Number == failing {
+			return syscall.EIO
 		}
 		return nil
 	}

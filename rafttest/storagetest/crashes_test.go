@@ -64,7 +64,7 @@ func TestContractClaims(t *testing.T) {
 			return failure
 		}})
 	}
-	simtest.CheckClaims(t, simtest.Storagetest, bugs)
+	simtest.CheckClaims(t, simtest.Storagetest, append(bugs, ignoredErrors()...))
 }
 
 func TestCorrectTwinPasses(t *testing.T) {

@@ -21,11 +21,14 @@ type adapter struct {
 
 // These lines catch a misspelled method, for which Run would only skip checks.
 var (
-	_ storagetest.PowerLoser  = adapter{}
-	_ storagetest.Interrupter = adapter{}
+	_ storagetest.PowerLoser = adapter{}
+	_ storagetest.StepFailer = adapter{}
 )
 
-var errCrashed = errors.New("the process has crashed")
+var (
+	errCrashed = errors.New("the process has crashed")
+	errDisk    = errors.New("the disk has failed")
+)
 
 // open opens the store as the program does at start.
 func open(fs *memfs.FS) (storagetest.Store, error) {
@@ -80,11 +83,16 @@ func (a adapter) SaveUnsynced(snap *raftpb.Snapshot, entries []*raftpb.Entry, hs
 	return nil
 }
 
-func (a adapter) FailAfter(n int) {
-	last := a.disk.Ops() + n
+func (a adapter) FailAfter(n int) { a.failIf(func(step int) bool { return step >= n }) }
+
+func (a adapter) FailOnly(n int) { a.failIf(func(step int) bool { return step == n }) }
+
+// failIf numbers the next steps from 0.
+func (a adapter) failIf(fails func(step int) bool) {
+	next := a.disk.Ops() + 1
 	a.disk.Fault = func(op memfs.Op) error {
-		if op.Number > last {
-			return errCrashed
+		if fails(op.Number - next) {
+			return errDisk
 		}
 		return nil
 	}

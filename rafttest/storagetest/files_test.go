@@ -111,6 +111,8 @@ func (c crashable) LosePower() (storagetest.Store, error) {
 
 func (c crashable) FailAfter(n int) { adapter{disk: c.disk}.FailAfter(n) }
 
+func (c crashable) FailOnly(n int) { adapter{disk: c.disk}.FailOnly(n) }
+
 func (c crashable) SaveUnsynced(snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *raftpb.HardState) error {
 	c.disk.crashAtSync = true
 	if err := c.save(snap, entries, hs); !errors.Is(err, errCrashed) {

@@ -26,6 +26,7 @@ const (
 	hardStateFirst       quirk = "hard state first"
 	wipesFirst           quirk = "log wiped before the snapshot"
 	ignoresErrors        quirk = "disk errors are ignored"
+	ignoresSnapshotError quirk = "the error of a created snapshot is ignored"
 	losesData            quirk = "received snapshot data are not written"
 	losesCreatedData     quirk = "created snapshot data are not written"
 	losesLearners        quirk = "learners are not written"
@@ -52,6 +53,7 @@ type journal struct {
 	// stuck is set after a failed sync. As on Linux, later syncs cannot make up for it.
 	stuck           bool
 	stepsLeft       int // negative if there is no limit
+	failsOnce       bool
 	snapshotLost    bool
 	gap             bool // between the segments on disk
 	removalUnsynced bool
@@ -61,10 +63,18 @@ func newJournal(q quirk) *journal { return &journal{sound: newSound(), quirk: q,
 
 func (j *journal) FailAfter(n int) { j.stepsLeft = n }
 
+func (j *journal) FailOnly(n int) {
+	j.stepsLeft = n
+	j.failsOnce = true
+}
+
 func (j *journal) step(op memfs.OpKind) error {
 	if j.stepsLeft != 0 {
 		j.stepsLeft--
 		return nil
+	}
+	if j.failsOnce {
+		j.stepsLeft = -1
 	}
 	if j.quirk == panics {
 		panic("disk error")
@@ -174,11 +184,15 @@ func (j *journal) CreateSnapshot(i uint64, cs *raftpb.ConfState) error {
 	if j.quirk == losesCreatedData {
 		data = nil
 	}
-	return j.append(func(j *journal) error {
+	err := j.append(func(j *journal) error {
 		j.snapshotLost = j.quirk == losesCreatedSnapshot
 		_, err := j.MemoryStorage.CreateSnapshot(i, cs, data)
 		return err
 	})
+	if j.quirk == ignoresSnapshotError {
+		return nil
+	}
+	return err
 }
 
 func (j *journal) Snapshot() (*raftpb.Snapshot, error) {

@@ -9,12 +9,13 @@
 //		})
 //	}
 //
-// The more interfaces the adapter implements, the more Run can find. The example implements all four.
+// The more interfaces the adapter implements, the more Run can find. The example implements all five.
 //
 //   - [Store]: wrong results, errors and limits.
 //   - [Reopener]: data that is lost at a restart, including snapshot data.
 //   - [PowerLoser]: missing syncs, also in a compaction and at start.
-//   - [Interrupter]: a wrong order of writes, torn writes, and ignored errors.
+//   - [Interrupter]: a wrong order of writes, and torn writes.
+//   - [StepFailer]: ignored errors, and a sync that is retried.
 //
 // Run skips the checks that the adapter does not support, and go test -v lists them. A failure names
 // a rule of https://github.com/raft/raft/blob/main/docs/core/contract.md, the values and the fix.
@@ -133,6 +134,22 @@ type Interrupter interface {
 	FailAfter(n int)
 }
 
+// StepFailer is an Interrupter that can also let a single step fail. That shows an ignored error, which
+// FailAfter hides if the store reports the failure of the next step.
+//
+// A call may return the error, or panic. It may return nil if it has repaired the failure, for example by
+// writing the data again, or if nothing relies on that step, as with the removal of an obsolete file.
+// Later calls may then fail. A Save that has returned nil must survive a power failure.
+type StepFailer interface {
+	Interrupter
+	// FailOnly is like FailAfter, but only one step fails: the next one after n more successful steps.
+	// As on Linux and in raftlog/memfs, a later sync should not make the data of a failed sync durable.
+	//
+	// After FailOnly, Run makes up to three calls of Save, CreateSnapshot or Compact, and stops at the
+	// first error. Then it calls Reopen or LosePower. Both must turn the injected failure off.
+	FailOnly(n int)
+}
+
 // The reasons for skipped checks.
 const (
 	noReopener   = "not checked: the store does not implement storagetest.Reopener, so it may lose any data in a crash"
@@ -140,11 +157,12 @@ const (
 		"a missing sync goes unnoticed"
 	noInterrupter = "not checked: the store does not implement storagetest.Interrupter, " +
 		"so torn writes and a wrong order of writes go unnoticed"
+	noStepFailer = "not checked: the store does not implement storagetest.StepFailer, so most ignored errors go unnoticed"
 )
 
 // Run tests an implementation of Store, in subtests. Each call of open must return a new, empty store.
-// If the stores implement Reopener, PowerLoser or Interrupter, Run also tests which data survives a
-// crash. Otherwise it skips those subtests, and go test -v shows why.
+// If the stores implement Reopener, PowerLoser, Interrupter or StepFailer, Run also tests which data
+// survives a crash. Otherwise it skips those subtests, and go test -v shows why.
 //
 // All subtests run even if one fails. Begin with the first failure, because simpler tests come first.
 func Run(t *testing.T, open func(t *testing.T) Store) {
@@ -157,6 +175,7 @@ func Run(t *testing.T, open func(t *testing.T) Store) {
 		for _, c := range crashTests {
 			t.Run(c.name, func(t *testing.T) { sub.run(t, c) })
 		}
+		t.Run("a single failure at each step of a call", func(t *testing.T) { sub.testSingleFailures(t) })
 	})
 	t.Run("random writes have the same result as in a simple model", func(t *testing.T) { sub.testModel(t) })
 }

@@ -18,6 +18,7 @@ type subject struct {
 	// crashes are the kinds that it supports, the harshest last.
 	crashes       []crashKind
 	interruptible bool
+	failsOneStep  bool
 	// keepsData is set if Snapshot returns the Data that Save got.
 	keepsData bool
 	// onDemand is set if a snapshot is not ready right after CreateSnapshot.
@@ -78,6 +79,7 @@ func (sub *subject) probeCrashes(s *Store) error {
 		}
 	}
 	_, sub.interruptible = (*s).(Interrupter)
+	_, sub.failsOneStep = (*s).(StepFailer)
 	return nil
 }
 

@@ -65,6 +65,8 @@ type trial struct {
 	keepPower bool
 	// overwrote is set if the last call was an overwrite.
 	overwrote bool
+	// ignoredError is set if a step has failed, but all calls have returned nil. That explains any later finding.
+	ignoredError bool
 	// hint names a likely cause of a failure, if the test aims at one.
 	hint     string
 	timeline []string
@@ -151,22 +153,35 @@ func (tr *trial) crashInside(c call, steps int, kind crashKind) (interrupted boo
 	if !ok {
 		tr.t.Skipf("not checked: the reopened store, a %T, does not implement Interrupter", tr.store)
 	}
-	tr.begin(c)
+	tr.begin(c) // so that both reads ask for the snapshot alike
 	before := tr.read(rule.ReadBack, true).String()
 	s.FailAfter(steps)
-	err := catch(func() error { return c.invoke(s) })
-	tr.timeline = append(tr.timeline, fmt.Sprintf("FailAfter(%d)", steps), fmt.Sprintf("%v = %v", c, err))
-	if w, isSave := c.(write); isSave && err != nil {
-		tr.recoverTorn(w, kind)
-	} else {
-		c.record(tr)
-		tr.crash(kind)
-	}
+	tr.timeline = append(tr.timeline, fmt.Sprintf("FailAfter(%d)", steps))
+	err := tr.attempt(c)
+	tr.crashAfter(c, err, kind)
 	tr.noteDirectory(err)
 	if kind == kill && tr.mayHaveFailedSync(err, tr.read(tr.lost, true).String() != before) {
 		tr.keepPower = true
 	}
 	return err != nil
+}
+
+// attempt makes a call that may fail or panic.
+func (tr *trial) attempt(c call) error {
+	tr.begin(c)
+	err := catch(func() error { return c.invoke(tr.store) })
+	tr.timeline = append(tr.timeline, fmt.Sprintf("%v = %v", c, err))
+	return err
+}
+
+// crashAfter crashes the store after an attempt, which has returned err.
+func (tr *trial) crashAfter(c call, err error, kind crashKind) {
+	if w, isSave := c.(write); isSave && err != nil {
+		tr.recoverTorn(w, kind)
+		return
+	}
+	c.record(tr)
+	tr.crash(kind)
 }
 
 // recoverTorn crashes the store after a failed Save. The parts that survive count as saved from then on.
@@ -270,6 +285,10 @@ const shownCalls = 10
 // require fails the test if there is a finding.
 func (tr *trial) require(f *rule.Finding) {
 	if f != nil {
+		if tr.ignoredError {
+			finding, _, _ := strings.Cut(f.Text, "\n") // its own advice does not apply
+			f = breach(rule.CheckDiskErrors, "no call has returned the error of a failed step, but %s", finding)
+		}
 		if tr.hint != "" {
 			f.Text += "\n  " + tr.hint
 		}
