@@ -86,7 +86,11 @@ const (
 	// SetUserTimeout(time.Duration) error.
 	SilentConnections = ProgramFaults(program.SilentConnections)
 
-	// FlippedBits corrupts a file of a member that is down.
+	// FlippedBits flips one bit at a time in each kind of file on Server.FS, while the member is down. It spares the
+	// bytes in which a flip could look like a torn last write.
+	//
+	// The member may refuse to start, or stop by Server.Fail. The test then undoes the flip, and restarts it. A member
+	// that runs must have all that it has acknowledged, and must neither use nor send wrong data.
 	FlippedBits = ProgramFaults(program.FlippedBits)
 )
 

@@ -42,6 +42,7 @@ func (p Program) untested(c program.Coverage, n int) (g gaps) {
 	}
 	g.addDisk(p, c)
 	g.addDiskErrors(program.Faults(p.ExtraFaults)&(program.DiskErrors|program.FatalSyncs), c)
+	g.addFlips(p, c)
 	g.addCalls(p, c, n)
 	g.addMembers(c)
 	g.addSilence(p, c)
@@ -78,7 +79,6 @@ func (g *gaps) addDisk(p Program, c program.Coverage) {
 }
 
 func (g *gaps) addDiskErrors(faults program.Faults, c program.Coverage) {
-	const shown = 8
 	switch {
 	case faults == 0:
 	case c.OnFS == 0:
@@ -86,17 +86,31 @@ func (g *gaps) addDiskErrors(faults program.Faults, c program.Coverage) {
 	case c.DiskFailures == 0:
 		g.add(true, "%v, because no member used Server.FS in a way that could fail during those faults", faults)
 	default:
-		var spared []string
-		for _, use := range slices.Sorted(maps.Keys(c.DiskUses)) {
-			if !c.DiskUses[use] {
-				spared = append(spared, use)
-			}
-		}
-		if len(spared) > shown {
-			spared = append(spared[:shown], fmt.Sprintf("%d more", len(spared)-shown))
-		}
-		g.add(len(spared) > 0, "a failure of these operations, because they are too rare: %s", strings.Join(spared, ", "))
+		names := spared(c.DiskUses)
+		g.add(names != "", "a failure of these operations, because they are too rare: %s", names)
 	}
+}
+
+func (g *gaps) addFlips(p Program, c program.Coverage) {
+	switch names := spared(c.FlippedKinds); {
+	case p.ExtraFaults&FlippedBits == 0:
+	case c.OnFS == 0:
+		g.add(true, "FlippedBits, because no file is on Server.FS")
+	case c.Flips == 0:
+		g.add(true, "FlippedBits, because no file on Server.FS had a byte in which a flip could not look like a torn write")
+	default:
+		g.add(names != "", "flipped bits in these files, because a flip there could look like a torn write: %s", names)
+	}
+}
+
+// spared lists the keys whose value is false.
+func spared(hit map[string]bool) string {
+	const shown = 8
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(hit)), func(name string) bool { return hit[name] })
+	if len(names) > shown {
+		names = append(names[:shown], fmt.Sprintf("%d more", len(names)-shown))
+	}
+	return strings.Join(names, ", ")
 }
 
 func (g *gaps) addCalls(p Program, c program.Coverage, n int) {

@@ -57,7 +57,12 @@ func TestProgramSaysWhatItHasNotTested(t *testing.T) {
 		{"snapshots that are lost", func(_ *Program, c *coverage) { c.LostSnapshots = 0 }},
 		{"restarts from a snapshot", func(_ *Program, c *coverage) { c.CompactedStarts = 0 }},
 		{"entries that are overwritten", func(_ *Program, c *coverage) { c.Overwrites = 0 }},
-		{"syncs.*\nDiskErrors . FatalSyncs, because no file is on", func(_ *Program, c *coverage) { c.OnFS, c.DiskCrashes = 0, 0 }},
+		{"syncs.*\nDiskErrors . FatalSyncs, because no file is on.*\nFlippedBits, because no file is on", func(_ *Program, c *coverage) { c.OnFS, c.DiskCrashes = 0, 0 }},
+		{"FlippedBits, because no file on", func(_ *Program, c *coverage) { c.Flips = 0 }},
+		{"flipped bits in these files.*: state$", func(_ *Program, c *coverage) {
+			c.Add(coverage{FlippedKinds: map[string]bool{"log": true, "state": false}})
+			c.Add(coverage{FlippedKinds: map[string]bool{"log": false}})
+		}},
 		{"DiskErrors . FatalSyncs, because no member", func(_ *Program, c *coverage) { c.DiskFailures = 0 }},
 		{"a failure of these .*: a sync of b$", func(_ *Program, c *coverage) {
 			c.Add(coverage{DiskUses: map[string]bool{"a sync of a": true, "a sync of b": false}})
@@ -84,7 +89,7 @@ func TestProgramSaysWhatItHasNotTested(t *testing.T) {
 			Writes: 9, Reads: 9, FollowerWrites: 1, FollowerReads: 1, Operations: 1, Crashes: 1, DiskCrashes: 1, Outages: 1, LongOutages: 1,
 			Overwrites: 1, Compacted: 1, CompactedStarts: 1, Snapshots: 1, CatchUpSnapshots: 1, LostSnapshots: 1,
 			Joins: 1, Removals: 1, NewLeaders: 1, Watched: 1, OnFS: 1, Linearizable: 1,
-			DiskFailures: 1, Silenced: 1, SilentSnapshots: 1,
+			DiskFailures: 1, Flips: 1, Silenced: 1, SilentSnapshots: 1,
 		}
 		var total coverage
 		total.Add(run)

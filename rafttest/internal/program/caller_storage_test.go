@@ -47,6 +47,11 @@ func (c *caller) openLog(logger *slog.Logger) (err error) {
 		c.log = c.files
 		return err
 	}
+	if c.has("checked files") {
+		c.files, err = openCheckedFiles(c)
+		c.log = c.files
+		return err
+	}
 	c.syncs = &syncFilter{FS: c.FS}
 	if c.has("real files") {
 		c.syncs = &syncFilter{FS: raftlog.OS(), drops: true}

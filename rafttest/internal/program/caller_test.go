@@ -29,8 +29,12 @@ type caller struct {
 	node   node
 	disk   *raftlog.Log
 	log    raft.Storage
-	// files takes the place of disk, with the quirk "own files".
-	files *ownFiles
+	// files takes the place of disk, with the quirks "own files" and "checked files".
+	files interface {
+		raft.Storage
+		save(raft.Ready) error
+		compact(index uint64, conf *raftpb.ConfState, data []byte) error
+	}
 	// syncs lets quirks drop the syncs of the log.
 	syncs *syncFilter
 	// sending is held during each transmission, if all peers share one sender.

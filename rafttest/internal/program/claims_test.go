@@ -67,7 +67,7 @@ func TestContractClaims(t *testing.T) {
 			{rule.DeliverEventually, "one sender for all peers", ""},
 		}...)
 	}
-	planted := diskErrorBugs()
+	planted := append(diskErrorBugs(), flipBugs()...)
 	for _, bug := range bugs {
 		planted = append(planted, simtest.PlantedBug{Rule: bug.rule, Name: bug.quirks, Find: bug.find})
 	}

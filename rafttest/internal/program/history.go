@@ -107,6 +107,13 @@ func (h *history) toAudit(rng *rand.Rand) []string {
 	return slices.Compact(questions)
 }
 
+// latestQuestions returns those about the last acknowledged writes, each once.
+func (h *history) latestQuestions(most int) []string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.Compact(slices.Sorted(slices.Values(h.questions[max(0, len(h.questions)-most):])))
+}
+
 func describeOperation(op porcupine.Operation) string {
 	in, when := op.Input.(cluster.Operation), op.Metadata.(*circumstances)
 	name := "Do"

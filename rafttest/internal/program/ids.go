@@ -93,7 +93,11 @@ func (p *process) learnID(id uint64) (ok bool) {
 		return false
 	}
 	err := p.server.run.ids.learn(p.server.id, id)
-	if err != nil {
+	switch f := p.meetsFlip(); {
+	case err == nil:
+	case f != nil:
+		p.server.run.fail(f.blame(fmt.Sprintf("member %d restarts with the id %d", p.server.name(), id)))
+	default:
 		p.server.run.fail(rule.Setup.Findingf("%v", err))
 	}
 	return err == nil

@@ -51,7 +51,7 @@ func (r *run) explain(verdict cluster.Verdict) *Failure {
 	}
 	when := verdict.Wrong.Metadata.(*circumstances)
 	isRead := verdict.Wrong.Input.(cluster.Operation).Read
-	suspects := slices.Concat(r.suspectLostData(when.member, when.at), r.suspectEarlyAnswer(when.at), r.suspectEmptyResult(verdict.Wrong), r.suspectFalseDrop(verdict.Wrong),
+	suspects := slices.Concat(r.suspectFlip(when.at), r.suspectLostData(when.member, when.at), r.suspectEarlyAnswer(when.at), r.suspectEmptyResult(verdict.Wrong), r.suspectFalseDrop(verdict.Wrong),
 		watch.SuspectsOfAnswer(when.member, isRead, when.call, when.answer))
 	if when.at < r.habits.learnedAt {
 		suspects = append(suspects, rule.Setup.Findingf("this was before any fault: does the Workload's Model fit your commands and answers?"))

@@ -72,6 +72,7 @@ var episodes = []episode{
 	{"dieInVotes", surveying(FatalSyncs, (*survey).failVotes), FatalSyncs},
 	{"dieInSnapshots", surveying(FatalSyncs, (*survey).failSnapshots), FatalSyncs},
 	{"dieInStarts", surveying(FatalSyncs, (*survey).failStarts), FatalSyncs},
+	{"flipBits", (*run).flipBits, FlippedBits},
 }
 
 // plan is what a run does after its start.

@@ -27,6 +27,9 @@
 //	sabotage.go     chooses those operations
 //	faultyfs.go     lets them fail
 //	diskfailure.go  follows what a member does afterwards, to explain a loss
+//	flips.go     the episode in which bits flip
+//	settled.go   chooses those bits
+//	ledger.go    records the writes and syncs that it needs for that
 //	recovery.go  the check after each episode
 //	coverage.go  counts what a run has tested
 //	shrink.go    looks for a shorter run with the same failure
@@ -132,6 +135,9 @@ type Coverage struct {
 	DiskFailures int
 	// DiskUses has the kinds of operations that could have failed, such as "a sync of wal-*", and whether one did.
 	DiskUses map[string]bool
+	// Flips counts the flipped bits. FlippedKinds has the kinds of files, such as "wal-*", and whether a bit flipped in one.
+	Flips        int
+	FlippedKinds map[string]bool
 }
 
 // Add adds the counts of another run.
@@ -162,6 +168,10 @@ func (c *Coverage) Add(other Coverage) {
 	c.BetweenRealWrites += other.BetweenRealWrites
 	c.Linearizable += other.Linearizable
 	c.WithoutFetches += other.WithoutFetches
+	c.Flips += other.Flips
+	for kind, flipped := range other.FlippedKinds {
+		c.addFlipped(kind, flipped)
+	}
 	c.DiskFailures += other.DiskFailures
 	if c.DiskUses == nil {
 		c.DiskUses = map[string]bool{}
@@ -199,6 +209,9 @@ type run struct {
 	recording *recording
 
 	sabotage sabotage
+	ledger   ledger
+	// flip is the latest one of the present episode, or nil.
+	flip atomic.Pointer[flip]
 
 	// plan does not change after the start.
 	plan plan
@@ -209,13 +222,14 @@ type run struct {
 	servers     []*server
 	habits      habits
 	stopClients func()
+	exposures   []exposure
 }
 
 func newRun(cfg Config, root string) *run {
 	cfg.Members = cmp.Or(cfg.Members, 3)
 	r := &run{Config: cfg, root: root, defaultWorkload: cfg.Workload == nil, stopClients: func() {}}
 	r.Workload = cluster.CompleteWorkload(cfg.Workload, false)
-	r.watch = watch.New(func(f rule.Finding) { r.fail(f) })
+	r.watch = watch.New(r.failByWatch)
 	if cfg.Record {
 		r.startRecording()
 	}

@@ -32,6 +32,8 @@ type server struct {
 	slowDisk atomic.Bool
 	// excused is set while a fault of the disk lasts. Each process that starts meanwhile is excused.
 	excused atomic.Bool
+	// changeDisk, if set, is called once, before the next start.
+	changeDisk atomic.Pointer[func(*memfs.FS) *memfs.FS]
 }
 
 // process is one call of Config.Start. It implements watch.Server.
@@ -47,6 +49,8 @@ type process struct {
 	api atomic.Pointer[Process]
 	// calls counts the running calls of api.
 	calls atomic.Int64
+	// hasStarted is set once a watched core has accepted its Storage.
+	hasStarted atomic.Bool
 
 	// excused is set once the process has met a fault of its disk. From then on, it may stop, refuse to start, or
 	// panic in a call of the test. That counts as a kill, so the member is restarted.
@@ -84,7 +88,7 @@ func (s *server) supervise() {
 		if s.off.Load() {
 			continue
 		}
-		p := s.start(files)
+		p := s.start(s.nextDisk(files))
 		select {
 		case <-p.ctx.Done():
 		case <-r.ctx.Done():
@@ -149,7 +153,7 @@ func (s *server) start(files *memfs.FS) *process {
 	returned := p.guard("Start", rule.Setup, func() {
 		api, err = r.Start(Server{
 			ID: s.id, Members: maps.Clone(s.members), Join: s.join, Listener: p.net, Dial: p.net.dial,
-			FS: p.disk, Dir: string(s.dir), Watch: p.attach, Fail: p.fail,
+			FS: p.serverFS(), Dir: string(s.dir), Watch: p.attach, Fail: p.fail,
 		})
 	})
 	switch {
@@ -268,6 +272,7 @@ func (p *process) Notice(e watch.Event) {
 	switch e.Kind {
 	case watch.Starts:
 		r.note("member %d starts with Applied %d", s.name(), e.Number)
+		p.noteStart()
 	case watch.Leads:
 		r.note("member %d leads term %d", s.name(), e.Number)
 	case watch.GetsSnapshot:

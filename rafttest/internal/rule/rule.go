@@ -17,6 +17,7 @@ const (
 	CheckDiskErrors       Rule = "CheckDiskErrors"
 	NeverRetrySync        Rule = "NeverRetrySync"
 	StopOrRecover         Rule = "StopOrRecover"
+	DetectCorruption      Rule = "DetectCorruption"
 )
 
 // The rules for a loop.
@@ -74,6 +75,7 @@ var Fixes = map[Rule]string{
 	CheckDiskErrors:       "Check the error of each write, sync, creation and rename, in every file. After one, stop the member, and acknowledge or delete nothing that relies on that operation.",
 	NeverRetrySync:        "After a failed sync, stop the member, or write the data again. A second sync succeeds without writing it.",
 	StopOrRecover:         "After a disk error, either end the whole process, or resume all work once the disk works. Do not let only a loop or a worker end. In the test, pass the error to Server.Fail.",
+	DetectCorruption:      "Give all data in every file a checksum, and check it at each read. Take a bad record for a torn write only if nothing proves that it was synced. Otherwise stop, or refuse to start.",
 
 	SamePeers:        "Bootstrap all initial members with the same peers. Start a member that joins later with RestartNode.",
 	ResumeAtApplied:  "At start, restore the state machine, set Config.Applied to its last index, and let InitialState return the ConfState of that index.",
