@@ -1,11 +1,13 @@
 // Package realparts is a small key-value member with exchangeable parts. Its tests show that rafttest works with gRPC,
 // net/http, Pebble, bbolt and Badger. Copy what you need, but add TLS: these transports trust every caller. Also, the
-// databases can silently lose entries if the disk corrupts data: see "Pebble and bbolt" in docs/core/storage.md.
+// databases can silently lose entries if the disk corrupts data. Only the example for Pebble checks for that, and it
+// misses some cases: see "Pebble and bbolt" in docs/core/storage.md.
 //
 //	member.go         the loop
 //	machine.go        the state machine
 //	requests.go       the calls of clients
 //	log.go            a raft.Storage on a Database: pebble.go, bolt.go or badger.go
+//	pebble_loss.go    notices if Pebble has lost writes
 //	peers.go          queues in front of a Transport: grpc.go or http.go
 //	pebblefs_test.go  puts Pebble on a simulated disk
 //	recovery_test.go  what the databases do after a failed sync, and with corrupt data

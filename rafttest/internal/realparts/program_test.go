@@ -2,15 +2,18 @@ package realparts
 
 import (
 	"context"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/dgraph-io/badger/v4"
+	"github.com/stretchr/testify/require"
 	"go.etcd.io/bbolt"
 
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
+	"github.com/raft/raft/rafttest/internal/program"
 )
 
 // parts makes the Transport and the Database of a member.
@@ -21,10 +24,11 @@ type parts struct {
 
 func plainGRPC(dial Dialer) Transport { return NewGRPC(dial) }
 
-// quietLogger drops Pebble's routine messages.
+// quietLogger drops Pebble's routine messages, and those about the faults of a test.
 type quietLogger struct{ pebble.Logger }
 
-func (quietLogger) Infof(string, ...any) {}
+func (quietLogger) Infof(string, ...any)  {}
+func (quietLogger) Errorf(string, ...any) {}
 
 // pebbleOnFS has small memtables, so that crashes also hit flushes and compactions.
 func pebbleOnFS(s rafttest.Server) (Database, error) {
@@ -86,4 +90,25 @@ func TestProgram(t *testing.T) {
 			rafttest.Program{Start: tt.parts.start, Seed: seeds[0]}.Check(t, len(seeds))
 		})
 	}
+}
+
+// Pebble ends the process at a disk error, so it gets no DiskErrors. No fault of the disk reaches the real files of
+// the other databases.
+func TestPebbleWithExtraFaults(t *testing.T) {
+	const faults = rafttest.FatalSyncs | rafttest.SilentConnections | rafttest.FlippedBits
+	seeds := tier.Seeds(tier.Size(1, 20))
+	rafttest.Program{Start: parts{NewHTTP, pebbleOnFS}.start, Seed: seeds[0], ExtraFaults: faults}.Check(t, len(seeds))
+}
+
+func TestPebbleLosesEntriesWithoutItsMark(t *testing.T) {
+	withoutMark := func(s rafttest.Server) (Database, error) {
+		_ = s.FS.Remove(filepath.Join(s.Dir, markName)) // the first start has none
+		return pebbleOnFS(s)
+	}
+	start := func(s program.Server) (program.Process, error) {
+		process, err := parts{NewHTTP, withoutMark}.start(rafttest.Server(s))
+		return program.Process(process), err
+	}
+	failure := program.Run(t, program.Config{Start: start, ExtraFaults: program.FlippedBits, Only: "flipBits"}).Failure
+	require.Regexp(t, `rule DetectCorruption: member \d restarts with .*\s+Before that, a bit had flipped in byte \d+ of the file \d+\.log`, failure)
 }

@@ -1,9 +1,11 @@
 package realparts
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -13,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftpb"
@@ -92,7 +95,7 @@ func TestPebbleKeepsWhatItReturnsAfterFailedSync(t *testing.T) {
 		failed[fmt.Sprint(len(failed), " ", filepath.Base(name))] = afterFailedSync(t, disk, name)
 	}})
 	writeKeys(t, l, 0, keys/2, 10)
-	require.NoError(t, l.Database.(pebbleDatabase).Flush())
+	require.NoError(t, l.Database.(*pebbleDatabase).Flush())
 	writeKeys(t, l, keys/2, keys, 10)
 	require.NoError(t, l.Close())
 
@@ -116,14 +119,28 @@ func TestPebbleKeepsWhatItReturnsAfterFailedSync(t *testing.T) {
 	require.Equal(t, keys, onlyInCache, "the sync of each key fails once")
 }
 
-// The manual warns of this behaviour. If a new Pebble changes it, change the manual.
+// flipIn flips a bit in the newest file whose name has a part. at takes the size of the file.
+func flipIn(t *testing.T, disk *memfs.FS, part string, at func(size int64) int64) {
+	names, err := disk.List("log")
+	require.NoError(t, err)
+	names = slices.DeleteFunc(names, func(name string) bool { return !strings.Contains(name, part) || strings.HasPrefix(name, "marker") })
+	name := filepath.Join("log", slices.Max(names))
+	f, err := disk.Open(name, false)
+	require.NoError(t, err)
+	defer f.Close()
+	size, err := f.Size()
+	require.NoError(t, err)
+	disk.Flip(name, at(size), 1)
+}
+
+// The manual says when Pebble itself notices. If a new Pebble changes that, change the manual.
 func TestPebbleMayMissCorruptionInItsLog(t *testing.T) {
 	const keys = 20
 	for _, tt := range []struct {
-		name    string
-		format  pebble.FormatMajorVersion
-		size    int
-		refused bool
+		name     string
+		format   pebble.FormatMajorVersion
+		size     int
+		byPebble bool
 	}{
 		{"default format", pebble.FormatDefault, 8 << 10, false},
 		{"newest format, last block", pebble.FormatNewest, 10, false},
@@ -140,23 +157,57 @@ func TestPebbleMayMissCorruptionInItsLog(t *testing.T) {
 			writeKeys(t, Log{db}, 0, keys, tt.size)
 			require.NoError(t, db.Close())
 
-			names, err := disk.List("log")
-			require.NoError(t, err)
-			for _, name := range names {
-				if strings.HasSuffix(name, ".log") {
-					disk.Flip(filepath.Join("log", name), int64(keys*tt.size/2), 1)
-				}
+			flipIn(t, disk, ".log", func(int64) int64 { return int64(keys * tt.size / 2) })
+			for range 2 { // a refusal lasts
+				_, err = OpenPebble("log", options)
+				require.Equal(t, tt.byPebble, pebble.IsCorruptionError(err), "error: %v", err)
+				require.Equal(t, !tt.byPebble, errors.Is(err, raft.ErrDataLoss), "error: %v", err)
 			}
-			db, err = OpenPebble("log", options)
-			if tt.refused {
-				require.True(t, pebble.IsCorruptionError(err), "error: %v", err)
-				return
-			}
-			require.NoError(t, err)
-			defer db.Close()
-			require.Less(t, countKeys(t, Log{db}, keys), keys)
 		})
 	}
+}
+
+// The flips of Program spare the last records of a file, and Pebble's MANIFEST has few others there.
+func TestPebbleNoticesEachLossAfterAKill(t *testing.T) {
+	const keys, places = 12, 40
+	disk := memfs.New()
+	l := openOn(t, disk)
+	for i := 0; i < keys; i += 4 {
+		require.NoError(t, l.Database.(*pebbleDatabase).Flush())
+		writeKeys(t, l, i, i+4, 10)
+	}
+	killed := disk.Clone()
+	require.NoError(t, l.Close())
+
+	for part, want := range map[string]string{".log": "were synced", "MANIFEST": "lacks earlier ones", markName: "is corrupt"} {
+		var refusals []error
+		for i := range int64(places) {
+			disk := killed.Clone()
+			flipIn(t, disk, part, func(size int64) int64 { return size * i / places })
+			db, err := pebbleOnFS(rafttest.Server{FS: disk, Dir: "log"})
+			if refusals = append(refusals, err); err == nil {
+				assert.Equal(t, keys, countKeys(t, Log{db}, keys), "%s, place %d", part, i)
+				require.NoError(t, db.Close())
+			}
+		}
+		assert.ErrorContains(t, errors.Join(refusals...), want, part)
+	}
+}
+
+// The manual warns of this.
+func TestPebbleMissesCorruptionRightAfterAPowerFailure(t *testing.T) {
+	const keys = 4
+	disk := memfs.New()
+	l := openOn(t, disk)
+	writeKeys(t, l, 0, keys, 100)
+	cut := disk.Clone()
+	require.NoError(t, l.Close())
+
+	cut.PowerFailure(nil, 0)
+	flipIn(t, cut, ".log", func(size int64) int64 { return size / 2 })
+	l = openOn(t, cut)
+	defer l.Close()
+	require.Less(t, countKeys(t, l, keys), keys)
 }
 
 // The manual warns of this, too.
