@@ -126,6 +126,9 @@ func (r *run) leave(s *server) {
 	r.stopClients()
 	r.stopClients = r.startClients()
 	s.leaving.Store(true)
+	if r.Seed%2 == 0 { // odd seeds have such a crash during the bootstrap
+		r.traps.set(onEvent(watch.AppliesChange).on(r.anyServer()), crashing(killed))
+	}
 	r.changeMembers("Remove", s, 1, func(ctx context.Context, api *Process) error { return api.Remove(ctx, s.name()) })
 	r.requireRecovery()
 	s.switchOff(shutDown)
