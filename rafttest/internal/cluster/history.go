@@ -251,9 +251,20 @@ func Judge(model porcupine.Model, ops []porcupine.Operation, describe func(porcu
 	return v
 }
 
-// Fits reports whether the answers up to the given time are certainly linearizable. It gives up after a second.
-func Fits(model porcupine.Model, ops []porcupine.Operation, through int64) bool {
-	return porcupine.CheckOperationsTimeout(model, answeredBefore(ops, through+1), time.Second) == porcupine.Ok
+// CheckThrough checks the answers up to the given time. It gives up after two seconds.
+func CheckThrough(model porcupine.Model, ops []porcupine.Operation, through int64) porcupine.CheckResult {
+	return porcupine.CheckOperationsTimeout(model, answeredBefore(ops, through+1), 2*time.Second)
+}
+
+// Blame is like the Explanation of a Verdict, for a caller that knows better which answer is wrong. The answers in right
+// must fit up to the given time, and model must have no Partition. It returns "" if the search takes too long.
+func Blame(model porcupine.Model, right []porcupine.Operation, through int64, wrong porcupine.Operation, describe func(porcupine.Operation) string) string {
+	e := explainer{model: model, until: time.Now().Add(maxCheck)}
+	order, fits := e.order(answeredBefore(right, through+1))
+	if !fits {
+		return ""
+	}
+	return describeMisfit(order, wrong, describe)
 }
 
 // explainWrong is like explain, and also returns the wrong operation, or nil.
@@ -278,6 +289,10 @@ func explainWrong(model porcupine.Model, ops []porcupine.Operation, limit time.D
 	case wrong == nil || !fits:
 		return "\nBut the Model refuses a command whose outcome is unknown: its Step must accept []byte(nil) as the output", nil
 	}
+	return describeMisfit(order, *wrong, describe), wrong
+}
+
+func describeMisfit(order []porcupine.Operation, wrong porcupine.Operation, describe func(porcupine.Operation) string) string {
 	text := ""
 	for _, op := range order[max(0, len(order)-shownAnswers):] {
 		text += "\n  " + describe(op)
@@ -285,7 +300,7 @@ func explainWrong(model porcupine.Model, ops []porcupine.Operation, limit time.D
 	if text != "" {
 		text = "\nThe last answers that fit, in a possible order:" + text
 	}
-	return text + "\nThe first answer that does not fit:\n  " + describe(*wrong), wrong
+	return text + "\nThe first answer that does not fit:\n  " + describe(wrong)
 }
 
 // shownAnswers is the largest number of right answers that explain lists before a wrong answer.

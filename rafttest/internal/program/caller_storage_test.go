@@ -13,6 +13,7 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/raftlog"
+	"github.com/raft/raft/raftpb"
 )
 
 // syncFilter is a file system that can drop the syncs of files.
@@ -71,6 +72,22 @@ func (c *caller) openLog(logger *slog.Logger) (err error) {
 		c.log = c.disk.Group(1)
 	}
 	return err
+}
+
+// loadState acts like a state machine on disk: it is ahead of the snapshot at start. It stops before a configuration change.
+func (c *caller) loadState() {
+	hs, _, _ := c.log.InitialState()
+	if !c.has("state on disk") || c.applied == 0 || c.applied >= hs.GetCommit() {
+		return
+	}
+	entries, err := c.log.Entries(c.applied+1, hs.GetCommit()+1, raft.NoLimit)
+	c.Fail(err)
+	for _, e := range entries {
+		if e.Type != raftpb.EntryNormal {
+			return
+		}
+		c.apply(e)
+	}
 }
 
 func (c *caller) noteApplied() {

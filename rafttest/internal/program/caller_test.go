@@ -95,6 +95,7 @@ func (c *caller) start(logger *slog.Logger) (err error) {
 	}
 	snapshot, _ := c.log.Snapshot() // there may be none
 	c.restore(snapshot)
+	c.loadState()
 	cfg := &raft.Config{ID: c.ID, Storage: c.log, Applied: c.applied, Logger: logger, FollowerCommit: c.has("followers commit")}
 	cfg.BackgroundFetch = c.has("BackgroundFetch") || c.has("RawNode")
 	if c.has("own storage") { // Watch does not inspect its snapshot
@@ -270,7 +271,7 @@ func (c *caller) do(ctx context.Context, key []byte) ([]byte, error) {
 		return nil, err
 	}
 	var retry <-chan time.Time
-	if c.has("proposes again") {
+	if c.has("proposes again") || c.has("proposes again with a new id") {
 		retry = time.Tick(300 * time.Millisecond)
 	}
 	if c.has("reuses the buffer") {
@@ -282,6 +283,9 @@ func (c *caller) do(ctx context.Context, key []byte) ([]byte, error) {
 		case count := <-answer:
 			return []byte(strconv.Itoa(count)), nil
 		case <-retry:
+			if c.has("proposes again with a new id") {
+				data = []byte(id + " " + string(key) + " " + rand.Text())
+			}
 			_ = c.node.Propose(ctx, data)
 		case <-ctx.Done():
 			if c.has("calls a timeout a drop") {

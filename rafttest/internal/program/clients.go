@@ -36,7 +36,7 @@ func (r *run) request(s *server, in cluster.Operation, timeout time.Duration) er
 	if function == nil {
 		return errNoQuery
 	}
-	when := &circumstances{member: s.name(), call: s.status()}
+	when := &circumstances{member: s.name(), process: p, call: s.status()}
 	op := porcupine.Operation{Input: in, Output: []byte(nil), Call: r.history.begin(), Metadata: when}
 	answered := r.recording.call(s, in, when)
 	var answer []byte

@@ -144,7 +144,7 @@ func (r *run) blameDisk(found rule.Finding, suspects []rule.Finding) (rule.Findi
 		return found, slices.Concat(f.suspect(broken, sequel), suspects)
 	}
 	if broken != "" {
-		found.Rule = broken
+		found.Rule, found.Fix = broken, ""
 	}
 	found.Text += "\n  Before that, " + f.describe(sequel)
 	return found, suspects

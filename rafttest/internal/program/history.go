@@ -32,9 +32,16 @@ type history struct {
 // circumstances are the Metadata of an operation.
 type circumstances struct {
 	member       uint64
+	process      *process
 	at           time.Duration // of the answer
 	call, answer watch.Status
 }
+
+func circumstancesOf(op porcupine.Operation) *circumstances { return op.Metadata.(*circumstances) }
+
+func inputOf(op porcupine.Operation) cluster.Operation { return op.Input.(cluster.Operation) }
+
+func isAnswered(op porcupine.Operation) bool { return op.Return != math.MaxInt64 }
 
 // A workload moves on to new keys as the numbers grow. Writes skip some numbers, so that a lost one is often the
 // last of its key. Those with an unknown outcome skip more, because each doubles the work of checking its key.
@@ -115,10 +122,13 @@ func (h *history) latestQuestions(most int) []string {
 }
 
 func describeOperation(op porcupine.Operation) string {
-	in, when := op.Input.(cluster.Operation), op.Metadata.(*circumstances)
+	in, when := inputOf(op), circumstancesOf(op)
 	name := "Do"
 	if in.Read {
 		name = "Query"
 	}
-	return fmt.Sprintf("%8.3fs member %d: %s(%.40q) = %.40q", when.at.Seconds(), when.member, name, in.Data, op.Output)
+	return fmt.Sprintf("%8.3fs member %d: %s(%s) = %s", when.at.Seconds(), when.member, name, quoteShort(in.Data), quoteShort(op.Output.([]byte)))
 }
+
+// quoteShort fits data into a line of a failure.
+func quoteShort(data []byte) string { return quoteUpTo(data, 40) }

@@ -142,6 +142,7 @@ var errNoEffect = errors.New("it returned nil, but the configuration has not cha
 // go to the leader. If they fail, the faults end, and it asks each member in turn.
 func (r *run) changeMembers(name string, subject *server, onLeader int, change func(context.Context, *Process) error) {
 	asked := r.leader()
+	var halfway map[uint64]watch.Status
 	for began, attempt := time.Now(), 0; r.ctx.Err() == nil; attempt++ {
 		err := r.tryChange(name, asked, r.timeout(), change)
 		if r.await(1, func() bool { return r.isChanged(subject, err) }) {
@@ -157,9 +158,12 @@ func (r *run) changeMembers(name string, subject *server, onLeader int, change f
 		}
 		r.stopClients()
 		r.endFaults()
-		if time.Since(began) > r.clock.patience() {
+		switch waited := time.Since(began); {
+		case halfway == nil && waited > r.clock.patience()/2:
+			halfway = r.beginToObserve(r.servers)
+		case waited > r.clock.patience():
 			problem := fmt.Sprintf("%s(%d) does not succeed; on member %d: %.200v", name, subject.name(), asked.name(), err)
-			r.fail(rule.Recovery.Findingf("for %v, %s", r.clock.patience(), problem), append(r.net.suspects(2), r.watch.Suspects()...)...)
+			r.failStalled(rule.Recovery.Findingf("for %v, %s", r.clock.patience(), problem), r.servers, halfway)
 		}
 		asked = r.servers[attempt%len(r.servers)]
 	}

@@ -18,6 +18,8 @@
 //	clients.go   calls
 //	history.go   their record
 //	judge.go     checks their answers
+//	inquiry.go   tests which change to a wrong history would make it right
+//	causes.go    the possible causes of a wrong answer
 //	traps.go     faults that wait for a moment
 //	plan.go      the table of episodes, and those of one run
 //	episodes.go  the faults; snapshots.go and members.go have more

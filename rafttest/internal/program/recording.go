@@ -161,8 +161,9 @@ func describeOutcome(answer []byte, err error) string {
 	return " = " + quote(answer)
 }
 
-func quote(data []byte) string {
-	const most = 100
+func quote(data []byte) string { return quoteUpTo(data, 100) }
+
+func quoteUpTo(data []byte, most int) string {
 	if len(data) > most {
 		return fmt.Sprintf("%q and %dB more", data[:most], len(data)-most)
 	}

@@ -113,18 +113,52 @@ func (r *run) requireProgress(broken rule.Rule, when string, absent *server) {
 		case problem == nil || absent != nil && !r.canSpare(absent):
 			return
 		case halfway == nil && waited > r.clock.patience()/2:
-			halfway = map[uint64]watch.Status{}
-			for _, s := range present {
-				halfway[s.raftID()] = s.status()
-			}
-			r.watch.ForgetLosses()
+			halfway = r.beginToObserve(present)
 		case waited > r.clock.patience():
-			suspects := slices.Concat(r.suspectIdleProcess(), r.watch.SuspectsInLoops(halfway), r.net.suspects(len(present)),
-				r.suspectUnknownLeader(present), r.watch.SuspectsInLinks(halfway))
-			r.fail(broken.Findingf("for %v %s, %.300v%s", r.clock.patience(), when, problem, describeMembers(present)), suspects...)
+			r.failStalled(broken.Findingf("for %v %s, %.300v%s", r.clock.patience(), when, problem, describeMembers(present)), present, halfway)
 		}
 		r.pause(pause)
 	}
+}
+
+// beginToObserve is called long after the last fault. Only what happens from then on can explain a lack of progress.
+func (r *run) beginToObserve(present []*server) map[uint64]watch.Status {
+	r.watch.ForgetLosses()
+	if r.habits.learnedAt > 0 { // the members have reached each other, so an earlier wrong dial did no harm
+		r.net.wrongAddress.Store(nil)
+	}
+	statuses := map[uint64]watch.Status{}
+	for _, s := range present {
+		statuses[s.raftID()] = s.status()
+	}
+	return statuses
+}
+
+// failStalled takes the result of beginToObserve. If a member is stuck in Start or Close, that is the cause. So the
+// guard of that call gets the time to fail the run first.
+func (r *run) failStalled(f rule.Finding, present []*server, earlier map[uint64]watch.Status) {
+	suspects := r.suspectsOfStall(present, earlier)
+	isStuck := func(s *server) bool {
+		p := s.process.Load()
+		return p != nil && !s.isUp() && !s.off.Load() && time.Since(p.started) > r.clock.patience()/2
+	}
+	if slices.ContainsFunc(present, isStuck) {
+		sleep(r.ctx, r.timeout()+r.clock.patience())
+	}
+	r.fail(f, suspects...)
+}
+
+// suspectsOfStall returns only the first kind of suspects, because
+// each kind also causes the signs of the later ones.
+func (r *run) suspectsOfStall(present []*server, earlier map[uint64]watch.Status) []rule.Finding {
+	for _, suspects := range [][]rule.Finding{
+		r.suspectIdleProcess(), r.watch.SuspectsInLoops(earlier), r.net.suspects(len(present)), r.suspectUnknownLeader(present),
+	} {
+		if len(suspects) > 0 {
+			return suspects
+		}
+	}
+	return r.watch.SuspectsInLinks(earlier)
 }
 
 func describeMembers(servers []*server) (text string) {

@@ -2,6 +2,7 @@ package program
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -194,8 +195,18 @@ func (p *process) stopped(what string, err error) {
 		reason := strings.ReplaceAll(err.Error(), string(s.dir)+string(filepath.Separator), "")
 		p.crash(killed, fmt.Sprintf(", because it %s: %.120q", what, reason))
 	case !s.leaving.Load() && !s.run.watch.WasRemoved(s.raftID()):
-		s.run.fail(rule.Recovery.Findingf("member %d %s: %v", s.name(), what, err))
+		s.run.fail(rule.Recovery.Findingf("member %d %s: %v", s.name(), what, err), suspectTerm(err)...)
 	}
+}
+
+// suspectTerm explains the core's refusal to start with a log whose last index has no term.
+func suspectTerm(err error) []rule.Finding {
+	if !errors.Is(err, raft.ErrCompacted) || !strings.Contains(err.Error(), "raft: reading the term of entry") {
+		return nil
+	}
+	f := rule.ReadBack.Findingf("Storage.Term has returned ErrCompacted for the index that LastIndex returns")
+	f.Fix = "Keep the term of the last compacted entry. Term must return it for FirstIndex-1, also if the log is empty."
+	return []rule.Finding{f}
 }
 
 // guard is like run.guard, but an excused process may panic.

@@ -1,7 +1,10 @@
 // Package rule names the rules that a caller of the core must follow. docs/core/contract.md explains them.
 package rule
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // Rule is the name of a rule.
 type Rule string
@@ -89,7 +92,7 @@ var Fixes = map[Rule]string{
 	FinishFetches:    "Call TakeFetches each time before your loop waits. Pass the result of each Fetch to Fetched, also if the read has failed or the term has changed.",
 	ProposeOnce:      "After Propose has returned nil, neither repeat a command nor report it as dropped, unless ProposeIn proves its loss, or the state machine skips duplicates.",
 	AnswerAfterApply: "Acknowledge a write when its own entry is applied. Recognize it by an id that is unique across members and restarts.",
-	ReadAfterIndex:   "Call ReadIndex for each read, and wait until the state machine has applied that index, as Node.WaitApplied does.",
+	ReadAfterIndex:   "Call ReadIndex for each read, also on the leader. Then wait until the state machine has applied that index, as Node.WaitApplied does.",
 
 	DeliverUnchanged:     "Encode all fields, as proto.Marshal does, and decode each message into new memory.",
 	DeliverProposalsOnce: "Never resend a MsgProp that may have arrived. Drop it instead.",
@@ -112,6 +115,8 @@ type Finding struct {
 	Rule Rule
 	// Text names the member and the values.
 	Text string
+	// Fix replaces the rule's remedy, if the case needs another one.
+	Fix string
 }
 
 // Findingf returns a finding with a formatted text.
@@ -122,7 +127,7 @@ func (r Rule) Findingf(format string, args ...any) Finding {
 // String returns the rule, the text and the fix.
 func (f Finding) String() string {
 	text := fmt.Sprintf("rule %s: %s", f.Rule, f.Text)
-	if fix := Fixes[f.Rule]; fix != "" {
+	if fix := cmp.Or(f.Fix, Fixes[f.Rule]); fix != "" {
 		text += "\n  Fix: " + fix
 	}
 	return text

@@ -108,28 +108,15 @@ func (r *recent[K, V]) put(key K, value V, full bool) {
 }
 
 // committedLog holds the last entries that any member has got as committed.
-type committedLog struct {
-	tail
-	// indexes has the index of each command, by its checksum.
-	indexes recent[uint64, uint64]
-	// repeated describes the last command that was committed twice.
-	repeated string
-}
+type committedLog struct{ tail }
 
 // add returns the entry that was committed first at the index of d.
 func (l *committedLog) add(d digest) digest {
 	if first, known := l.at(d.index); known {
 		return first
 	}
-	if d.index <= l.last() {
-		return d
-	}
-	l.put(d)
-	if d.size > 0 && d.kind == raftpb.EntryNormal {
-		if earlier, found := l.indexes.get(d.sum); found {
-			l.repeated = fmt.Sprintf("the committed entry %v has the same data as entry %d", d, earlier)
-		}
-		l.indexes.put(d.sum, d.index, len(l.indexes.newer) >= keptEntries)
+	if d.index > l.last() {
+		l.put(d)
 	}
 	return d
 }

@@ -18,9 +18,6 @@ type fetches struct {
 	takenAt int
 }
 
-// longFetch is the wait, in election timeouts, that makes a Fetch a suspect of any failure.
-const longFetch = 3
-
 func (m *member) HoldsFetches() bool { return m.server.HoldsFetches() }
 
 func (m *member) DelayFetched(stop <-chan struct{}) { m.server.DelayFetched(stop) }

@@ -20,12 +20,14 @@ type start struct {
 	fetches bool
 	// watchedFrom is the first term of which all the member's messages were seen.
 	watchedFrom uint64
+	// found is what the Storage had.
+	found durable
 }
 
 // start checks that a member has kept the promises of its last run, and returns the observer of the new one.
 func (c *Cluster) start(s corehooks.Start, server Server) *member {
 	m := &member{cluster: c, id: s.ID, storage: s.Storage.(raft.Storage), server: server, first: 1}
-	m.signs.unreported = map[uint64]bool{}
+	m.signs.unreported = map[uint64]int{}
 	m.writes.held = map[fact]uint64{}
 	m.conf = confOf(s.ConfState)
 	m.inForce = m.conf
@@ -41,6 +43,7 @@ func (c *Cluster) start(s corehooks.Start, server Server) *member {
 		appliedGiven: reportsApplied || s.Applied > 0, electionTick: s.ElectionTick, fetches: s.BackgroundFetch,
 	}
 	m.writes.promised = durable{term: hs.GetTerm(), vote: hs.GetVote(), incarnation: hs.GetIncarnation(), last: got.last}
+	m.start.found = m.writes.promised
 
 	c.lock()
 	defer c.unlock()
@@ -62,8 +65,10 @@ func (c *Cluster) start(s corehooks.Start, server Server) *member {
 		m.reached = max(before.reached, got.first-1)
 		m.start.watchedFrom = before.start.watchedFrom
 		m.signs.proposedBefore = before.signs.proposed
+		m.signs.proposals = before.signs.proposals
+		m.signs.restores = before.signs.restores
 		m.writes.promised.catchUp = min(hs.GetCatchUp(), before.writes.promised.catchUp) // a later value need not be synced
-		m.checkPromises(&before.writes, hs, got)
+		m.checkPromises(before, hs, got)
 	}
 	switch {
 	case err != nil:
@@ -88,22 +93,34 @@ func (c *Cluster) lastRun(id uint64) (*member, tail) {
 	return m, slices.Clone(m.log.through(m.writes.promised.last))
 }
 
-func (m *member) checkPromises(before *writes, hs *raftpb.HardState, got stored) {
+func (m *member) checkPromises(lastRun *member, hs *raftpb.HardState, got stored) {
+	before := &lastRun.writes
 	has, had := m.loss(before.promised, hs, got)
+	onPurpose := ""
+	if m.server == Server(realServer{}) {
+		onPurpose = " (a lost disk needs a new id; another group or a restored backup needs a new Watch)"
+	}
 	switch {
 	case has == "" && len(before.pending) == 0 && got.last > before.promised.last && got.last >= got.first:
 		m.accuse(rule.ReadBack, "restarts with entries up to %d, but its log ended at %d (a forced cluster needs a new Watch)",
 			got.last, before.promised.last)
 	case has == "":
+	case got.last+1 < got.first:
+		m.accuseWithFix(rule.ReadBack, "If the log is empty, return FirstIndex-1 from LastIndex, also after a restart.",
+			"restarts with a LastIndex of %d, although its FirstIndex is %d", got.last, got.first)
+	case got.last < min(got.first, before.promised.last) && before.latest().snapshot > before.promised.snapshot:
+		m.accuseWithFix(rule.KeepAcknowledged, "Make a received snapshot durable before you delete the log or the snapshot that it replaces.",
+			"restarts with %s, but had acknowledged %s; it crashed while it saved a snapshot at index %d, and now has neither that nor its old log",
+			has, had, before.latest().snapshot)
 	case before.unsynced:
 		m.accuse(rule.SyncBeforeAck, "restarts with %s, but had acknowledged %s; no file was synced between that Ready and its acknowledgement", has, had)
 	case before.promisedMark == 0 && m.server != Server(realServer{}):
 		m.accuse(rule.SyncAtStart, "restarts with %s, but at its previous start the Storage had returned %s", has, had)
-	case m.server == Server(realServer{}):
-		m.accuse(rule.KeepAcknowledged, "restarts with %s, but had acknowledged %s "+
-			"(a lost disk needs a new id; another group or a restored backup needs a new Watch)", has, had)
+	case lastRun.start.found.term > 0 && m.start.found == lastRun.start.found:
+		m.accuseWithFix(rule.KeepAcknowledged, "At start, cut off a torn last write, or it hides all later records. Sync each new file and its directory before you rely on it.",
+			"restarts with %s, but had acknowledged %s; it has lost all that it wrote since its previous start%s", has, had, onPurpose)
 	default:
-		m.accuse(rule.KeepAcknowledged, "restarts with %s, but had acknowledged %s", has, had)
+		m.accuse(rule.KeepAcknowledged, "restarts with %s, but had acknowledged %s%s", has, had, onPurpose)
 	}
 }
 
@@ -147,9 +164,7 @@ func (m *member) Resumed(applied uint64) {
 	case m.counts() && (applied > 0 || len(m.conf.Voters) > 0):
 		m.checkFirstConf()
 	}
-	if applied > 0 {
-		m.signs.origin = new(m.finding(rule.ResumeAtApplied, "had restarted with Applied %d: did its state machine have exactly the entries up to there?", applied))
-	}
+	m.noteRestart()
 	m.notice(Event{Kind: Starts, Number: applied})
 }
 
@@ -160,32 +175,20 @@ func (m *member) checkFirstConf() {
 	case m.writes.promised.term <= 1 && m.applied < m.start.first: // it begins with a snapshot that the caller has made
 		m.accuse(rule.SamePeers, "begins with the ConfState %v, but member %d with %v", m.conf, other.member, other.conf)
 	default:
-		m.accuse(rule.ResumeAtApplied, "starts with Applied %d and the ConfState %v, but the configuration at that index is %v",
-			m.applied, m.conf, other.conf)
+		m.accuseWithFix(rule.ResumeAtApplied, m.fixOfFirstConf(other.conf),
+			"starts with Applied %d and the ConfState %v, but the configuration at that index is %v", m.applied, m.conf, other.conf)
 	}
 }
 
-// suspectStart compares the applied index at start with that of the stored snapshot, which is 0 if there is none.
-// They may differ, if the state machine is on disk or skips entries by itself.
-func (m *member) suspectStart(snapshot uint64) {
-	var f rule.Finding
-	switch applied := m.start.applied; {
-	case snapshot+1 < m.start.first:
-		f = m.finding(rule.CompactBehindSnapshot, "restarted with a log that is compacted up to %d, but without a snapshot that reaches so far", m.start.first-1)
-	case applied < snapshot:
-		f = m.finding(rule.ResumeAtApplied, "restarted with a snapshot at index %d, but got the entries from %d on again", snapshot, applied+1)
-	case applied > snapshot:
-		f = m.finding(rule.ResumeAtApplied, "restarted with Applied %d, but its snapshot is at index %d", applied, snapshot)
-	default:
-		return
+// fixOfFirstConf tells a ConfState that was stored wrongly from one that does not belong to Config.Applied.
+func (m *member) fixOfFirstConf(want conf) string {
+	onlyVoters := confOf(&raftpb.ConfState{Voters: want.Voters})
+	switch {
+	case m.conf.text == onlyVoters.text:
+		return "Store all fields of the ConfState, not only its Voters, and let InitialState return that of the applied index."
+	case m.applied == m.start.commit && m.applied >= m.start.first && len(m.conf.Voters) == 0:
+		return "Set Config.Applied to the last index that the restored state machine has, not to the commit index. Store the ConfState of that index with it, and let InitialState return it."
 	}
-	m.cluster.oddStart = &f
-}
-
-// suspectReplay takes the place of suspectStart if the index of the stored snapshot is unknown.
-func (m *member) suspectReplay() {
-	if !m.start.appliedGiven {
-		m.cluster.oddStart = new(m.finding(rule.ResumeAtApplied,
-			"restarted without Config.Applied, and got the entries from %d on: did its state machine have exactly those before?", m.start.first))
-	}
+	return "Store the ConfState with the state that it belongs to. Update it after each ApplyConfChange and each Ready.Snapshot. " +
+		"At start, Config.Applied and the ConfState of InitialState must be those of the same entry."
 }

@@ -14,7 +14,11 @@
 //	fetches.go    the reads that a member leaves to its caller
 //	links.go      messages
 //	steps.go      describes what members do, for a page
-//	status.go     what a driver of faults may ask; suspects
+//	status.go     what a driver of faults may ask
+//	suspects.go   possible causes of a lack of progress
+//	sizes.go      messages that seem to be too large
+//	restores.go   from where each state machine has got its state
+//	repeats.go    commands that were committed twice
 package watch
 
 import (
@@ -45,8 +49,9 @@ type Cluster struct {
 	confs       confHistory
 	buffers     buffers
 	links       map[route]*link
-	// oddStart describes the last start whose applied index may not have been that of the snapshot.
-	oddStart *rule.Finding
+	commands    commands
+
+	appendSizes, snapshotSizes sizes
 }
 
 // breach identifies the findings that are reported only once.

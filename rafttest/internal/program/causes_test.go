@@ -1,0 +1,86 @@
+package program_test
+
+import (
+	"context"
+	"strconv"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/testing/tier"
+	"github.com/raft/raft/rafttest/internal/program"
+	"github.com/raft/raft/rafttest/internal/rule"
+)
+
+// garbling is a bug that no rule describes: after so many answers, one member adds 100 to a single one.
+func garbling(cfg program.Config, after int64) program.Config {
+	start := cfg.Start
+	var answers atomic.Int64
+	cfg.Start = func(s program.Server) (program.Process, error) {
+		p, err := start(s)
+		query := p.Query
+		p.Query = func(ctx context.Context, question []byte) ([]byte, error) {
+			answer, err := query(ctx, question)
+			if err == nil && answers.Add(1) == after {
+				count, _ := strconv.Atoi(string(answer))
+				answer = []byte(strconv.Itoa(count + 100))
+			}
+			return answer, err
+		}
+		return p, err
+	}
+	return cfg
+}
+
+// Each caller has a correct habit that looks like a bug, and a real bug that has nothing to do with it.
+func TestCorrectHabitsAreNotBlamed(t *testing.T) {
+	tier.LongWithRace(t)
+	for _, tt := range []struct {
+		habit, bug, only string
+		want             rule.Rule
+	}{
+		{"proposes again, skips duplicates", "no ReadIndex", "breakConnections deposeLeader", rule.ReadAfterIndex},
+		{"proposes again, skips duplicates", "ignores Ready.Snapshot", "breakConnections installSnapshot", rule.ApplyInOrder},
+		{"no Applied, skips applied entries", "ignores Ready.Snapshot", "interruptCompaction installSnapshot", rule.ApplyInOrder},
+		{"no Applied, skips applied entries, own storage", "proposes again", "interruptCompaction breakConnections", rule.ProposeOnce},
+		{"state on disk", "ignores Ready.Snapshot", "interruptCompaction installSnapshot", rule.ApplyInOrder},
+		{"state on disk", "proposes again with a new id", "interruptCompaction breakConnections", rule.ProposeOnce},
+		{"state on disk", "calls a timeout a drop", "interruptCompaction slowDown orphanProposals", rule.ProposeOnce},
+		{"state on disk", "numbers its requests", "orphanProposals", rule.AnswerAfterApply},
+		{"no Watch", "no WaitApplied", "crashAll slowDown", rule.ReadAfterIndex},
+	} {
+		t.Run(tt.habit+"/"+tt.bug, func(t *testing.T) {
+			cfg := callerWith(nil, append(quirks(tt.habit), tt.bug)...)
+			cfg.Only = tt.only
+			named := 0
+			for i := 0; i < 20 && named < tier.Size(1, 10); i++ {
+				cfg.Seed++
+				if f := program.Run(t, cfg).Failure; f != nil {
+					t.Logf("seed %d: %v", cfg.Seed, f)
+					require.Equal(t, rule.Linearizability, f.Rule)
+					if len(f.Suspects) > 0 {
+						require.Equal(t, tt.want, f.Suspects[0].Rule)
+						named++
+					}
+				}
+			}
+			assert.Positive(t, named)
+		})
+	}
+}
+
+func TestAnUnknownBugGetsNoHint(t *testing.T) {
+	tier.LongWithRace(t)
+	for _, habit := range []string{"state on disk", "proposes again, skips duplicates", "no Applied, skips applied entries"} {
+		for i := range tier.Size(1, 10) {
+			cfg := garbling(callerWith(nil, quirks(habit)...), int64(70+3*i))
+			cfg.Only, cfg.Seed = "crashAll breakConnections installSnapshot", uint64(i)
+			f := program.Run(t, cfg).Failure
+			require.NotNil(t, f, habit)
+			assert.Regexp(t, `does not fit:\s.*= "1\d\d"`, f.Text)
+			assert.Empty(t, f.Suspects, "%s, seed %d: %v", habit, i, f)
+		}
+	}
+}

@@ -1,0 +1,74 @@
+package watch
+
+import (
+	"slices"
+
+	"github.com/raft/raft/rafttest/internal/rule"
+)
+
+// keptRestores limits the memory of a member.
+const keptRestores = 64
+
+// A Restore is a restart or a received snapshot: a moment at which a state machine had to get its whole state.
+// Every correct program has them. So one explains a failure only if that member's state is wrong from then on.
+type Restore struct {
+	// Finding says what has happened, and which rule applies.
+	rule.Finding
+	// Number counts the restores of the member, from 1.
+	Number int
+	// Index is the last entry that the state must have.
+	Index uint64
+	// Committed is Status.Committed at that time. The state cannot have later entries.
+	Committed  uint64
+	IsSnapshot bool
+	// Replays is set for a restart without Config.Applied, after which a compacted log is replayed. That is right
+	// only if the caller skips entries by itself, or its state happens to be that of the compaction.
+	Replays bool
+}
+
+func (m *member) addRestore(r Restore) {
+	if !m.counts() {
+		return
+	}
+	old := m.signs.restores
+	r.Number = 1
+	if len(old) > 0 {
+		r.Number = old[len(old)-1].Number + 1
+	}
+	r.Committed = m.cluster.committed.last()
+	m.signs.restores = append(slices.Clip(old[max(0, len(old)+1-keptRestores):]), r)
+}
+
+func (m *member) noteSnapshot(index uint64) {
+	m.addRestore(Restore{Index: index, IsSnapshot: true, Finding: m.finding(rule.ApplyInOrder, "got a Ready.Snapshot at index %d", index)})
+}
+
+func (m *member) noteRestart() {
+	if m.reached > 0 {
+		m.addRestore(Restore{Index: m.applied, Finding: m.finding(rule.ResumeAtApplied, "restarted with Applied %d", m.applied)})
+	}
+}
+
+// noteReplay adds to a restart that it lacked Config.Applied, although the log was compacted.
+func (m *member) noteReplay() {
+	m.markReplay(m.finding(rule.ResumeAtApplied, "restarted without Config.Applied, and got the entries from %d on", m.start.first))
+}
+
+// noteReplayBehind is like noteReplay, if the index of the stored snapshot is known. It is 0 if there is none.
+func (m *member) noteReplayBehind(snapshot uint64) {
+	switch first := m.start.first; {
+	case snapshot+1 < first:
+		m.markReplay(m.finding(rule.CompactBehindSnapshot,
+			"restarted with a log that is compacted up to %d, but without Config.Applied or a snapshot that reaches so far", first-1))
+	case snapshot >= first:
+		m.markReplay(m.finding(rule.ResumeAtApplied, "restarted with a snapshot at index %d, but got the entries from %d on again", snapshot, first))
+	}
+}
+
+func (m *member) markReplay(f rule.Finding) {
+	if last := len(m.signs.restores) - 1; last >= 0 && !m.signs.restores[last].IsSnapshot {
+		m.signs.restores = slices.Clone(m.signs.restores)
+		m.signs.restores[last].Finding = f
+		m.signs.restores[last].Replays = true
+	}
+}
