@@ -25,6 +25,8 @@ type shrinker struct {
 	cfg     Config
 	failure *Failure
 	spent   int
+	// needsOneSuspect keeps a shorter run from explaining less.
+	needsOneSuspect bool
 }
 
 // Shrink looks for a run with fewer episodes and clients that breaks the same rule. It returns the Config of
@@ -33,11 +35,12 @@ func Shrink(t *testing.T, cfg Config, f *Failure) (Config, *Failure) {
 	if !CanShrink(cfg, f) {
 		return cfg, f
 	}
-	s := &shrinker{t: t, cfg: cfg, failure: f}
+	s := &shrinker{t: t, cfg: cfg, failure: f, needsOneSuspect: f.Rule == rule.Linearizability && len(f.Suspects) == 1}
 	if !s.keepOneEpisode() {
 		s.keepLastEpisodes()
 		s.dropEpisodes()
 	}
+	s.singleOutCause()
 	s.tryWithout(func(p *plan) { p.interruptsBootstrap = false })
 	s.tryWithout(func(p *plan) { p.probesSyncs = false })
 	s.tryWithout(func(p *plan) { p.quiet = true })
@@ -84,6 +87,15 @@ func (s *shrinker) dropEpisodes() {
 	}
 }
 
+// singleOutCause looks for an episode that leaves only one possible cause, such as a snapshot without a restart.
+func (s *shrinker) singleOutCause() {
+	if s.failure.Rule != rule.Linearizability || len(s.failure.Suspects) < 2 {
+		return
+	}
+	s.needsOneSuspect = true
+	s.needsOneSuspect = slices.ContainsFunc(episodesWith(s.cfg.ExtraFaults), func(i int) bool { return s.try(plan{order: []int{i}}, 1) })
+}
+
 func (s *shrinker) tryWithout(drop func(*plan)) {
 	p := s.failure.begun
 	drop(&p)
@@ -124,6 +136,7 @@ func (s *shrinker) adopt(cfg Config, f *Failure) bool {
 		}
 	}
 	f.isShortened = true
+	s.needsOneSuspect = f.Rule == rule.Linearizability && len(f.Suspects) == 1
 	cfg.Only = f.begun.String()
 	s.cfg, s.failure = cfg, f
 	return true
@@ -141,7 +154,7 @@ func (s *shrinker) run(cfg Config, p plan) *Failure {
 	if f != nil && leavesGoroutines(f) {
 		s.spent += shrinkBudget
 	}
-	if f == nil || f.Rule != s.failure.Rule {
+	if f == nil || f.Rule != s.failure.Rule || s.needsOneSuspect && len(f.Suspects) != 1 {
 		return nil
 	}
 	return f
