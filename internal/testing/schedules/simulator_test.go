@@ -5,6 +5,25 @@ import "github.com/raft/raft/internal/testing/mutants"
 // ofSimulator has the runs in which the simulator must raise no alarm. Each name says what happens.
 var ofSimulator = []saved{
 	{
+		name:   "a leader with a corrupt state is demoted, and repaired before it hands over",
+		undo:   replace("rafttest/internal/machine/roles.go", `v.Lead == id`, `v.Leads.Term != 0`),
+		breaks: mutants.Roles,
+		schedule: `seed 17988090350029, 3 members, snapshots after 2368 bytes, idle groups rest, from an earlier version, slow reads
+104 rot 2 0 33
+104 rot 1 0 31
+360 verify 2 2 179
+794 upgrade 3 1 10
+1470 upgrade 1 2 35
+1700 lead 1 2 1
+1840 demote 3 1 293
+1840 do 1 38 1000000 # {Number:3391235589}
+1880 slow 2 3 45
+1907 demote 2 3 164
+1961 spoil 2 0 41
+1961 spoil 3 0 34
+2420 read 3 1 236`,
+	},
+	{
 		name:   "a member starts from a restored file, and never applies the last piece",
 		undo:   replace("internal/testing/simhost/member.go", `a := t.Assemble; a != nil`, `a := t.Assemble; false`),
 		breaks: mutants.AppliedOnce,

@@ -69,10 +69,11 @@ func (t *machineTruth) checkRoles(m *machineMember, v simhost.View) {
 			t.r.fail(Roles, "after the entry at %d, %v has the voters %v and the non-voters %v, although member %d was asked for with NonVoter: %t",
 				v.Index, m, v.Voters, v.NonVoters, id, nonVoter)
 		case id == m.host.id:
-			if m.onlyFollows && nonVoter && v.Leads.Term != 0 {
+			leads := v.Lead == id // v.Leads is zero while the leader's state is corrupt
+			if m.onlyFollows && nonVoter && leads {
 				t.r.fail(Roles, "%v has become the leader, although it is a non-voter", m)
 			}
-			m.onlyFollows = nonVoter && v.Leads.Term == 0 // a demoted leader leads until it has handed over
+			m.onlyFollows = nonVoter && !leads // a demoted leader leads until it has handed over
 		}
 	}
 }
