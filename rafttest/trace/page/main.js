@@ -72,8 +72,9 @@ class App {
     $('shown').textContent = this.rows.length === this.run.events.length
       ? '' : `${this.rows.length.toLocaleString('en')} of ${this.run.events.length.toLocaleString('en')} events`;
     this.timeline.setRows(this.rows);
-    if (this.rows.length > 0) this.timeline.reveal(this.cursor);
     this.overview.draw(this.rows, this.view);
+    this.timeline.resize(); // only now has the overview its height
+    if (this.rows.length > 0) this.timeline.reveal(this.cursor);
     this.draw();
   }
 

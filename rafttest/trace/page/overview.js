@@ -31,7 +31,7 @@ class Overview {
     const y = 10 + (member - 1) * laneHeight;
     for (const {role, from, to} of spans(history)) {
       const [x0, x1] = [this.x(from), to === undefined ? width - 2 : this.x(to)];
-      const inset = role === 'follower' ? 1.5 : role === 'down' ? 2.5 : 0;
+      const inset = role === 'follower' || role === 'running' ? 1.5 : role === 'down' ? 2.5 : 0;
       c.fillStyle = palette.role[role] || palette.role.follower;
       c.fillRect(x0, y + inset, Math.max(0.5, x1 - x0), laneHeight - 1 - 2 * inset);
     }

@@ -56,7 +56,6 @@ class Timeline {
     const top = this.box.scrollTop;
     this.drawHeads(view);
     this.drawRows(top, view);
-    this.resize(); // the heads and the overview get their heights only when they are drawn
     this.diagram.draw(this.rows, top, view);
     if (this.rows.length > 0) {
       this.box.setAttribute('aria-activedescendant', `row-${this.rows.places[this.rows.rowUpTo(view.cursor)]}`);
