@@ -61,7 +61,7 @@ func (r *run) traceOf(f *Failure) *trace.Trace {
 
 	p := &page{lanes: map[uint64]*lane{}, equal: map[watch.MessageKey]*equalMessages{}}
 	if thinned > 0 {
-		p.noteCut(steps[thinned:])
+		p.noteCut(steps[0], steps[thinned:])
 	}
 	wrong := -1
 	for i, s := range steps {
@@ -90,11 +90,14 @@ func until(steps []step, end time.Duration) []step {
 	return steps
 }
 
-// noteCut takes the steps after the outline.
-func (p *page) noteCut(whole []step) {
+// noteCut takes the first step of the outline, and the steps after the outline.
+func (p *page) noteCut(first step, whole []step) {
 	what := "all messages, calls and entries"
 	if len(whole) > 0 {
 		what = fmt.Sprintf("the messages, calls and entries before %.3fs", whole[0].at.Seconds())
+	}
+	if first.Kind != trace.Start {
+		what += fmt.Sprintf(", and all events before %.3fs", first.at.Seconds())
 	}
 	p.inform("left out", what+", because the run is long")
 	p.Events = append(p.Events, trace.Event{Kind: trace.Phase, Text: "left out: " + what})
@@ -279,6 +282,7 @@ func (p *page) explain(f *Failure, watched bool) {
 		return
 	}
 	p.inform("messages", "They are sent when the program gets them from the core, and arrive in Step. "+
+		"A response from outside the receiver's configuration is shown as lost. "+
 		"Of several equal ones, the latest is shown as the one that arrives.")
 	p.inform("durable", "This means that the program has acknowledged the write. A restart shows what the Storage really has.")
 }

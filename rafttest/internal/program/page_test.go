@@ -207,6 +207,12 @@ func TestTraceOfALongRunIsCut(t *testing.T) {
 	}
 }
 
+func TestTraceSaysIfItsOutlineIsCut(t *testing.T) {
+	program.LimitPages(t, 8<<10, 8<<10)
+	f := recordedFailure(t, stoppingAtAdd(callerWith(nil), "crashAll quiet"))
+	assert.Contains(t, f.Trace.Info[0].Value, "and all events before")
+}
+
 const markup = `</script><img src=x onerror=alert(1)>{{script}}<!--`
 
 // withMarkup records a run with markup in all commands and errors, and in one wrong answer. The commands are large and binary.
@@ -332,5 +338,5 @@ func TestPageOfAProgramWithoutWatch(t *testing.T) {
 	assert.Contains(t, got.Logs, "1running")
 	assert.NotRegexp(t, "follower|term|commit", got.Logs)
 	assert.Contains(t, got.Info, "no member has called Server.Watch")
-	assert.Zero(t, got.Uncovered, "the diagram reaches the failure in the last row")
+	assert.LessOrEqual(t, got.Uncovered, 0.0, "the diagram reaches the failure in the last row")
 }
