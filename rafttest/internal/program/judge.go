@@ -57,6 +57,7 @@ func (r *run) explain(verdict cluster.Verdict) *Failure {
 	earlier := slices.DeleteFunc(slices.Clone(r.journal.events), func(e event) bool { return e.at > shownAt })
 	failure := newFailure(rule.Linearizability.Findingf(text, cmp.Or(d.explanation, verdict.Explanation)), d.suspects, earlier)
 	failure.wrong = circumstancesOf(d.wrong)
+	failure.shownAt = shownAt
 	return failure
 }
 

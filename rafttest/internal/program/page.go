@@ -55,7 +55,7 @@ func (r *run) traceOf(f *Failure) *trace.Trace {
 	steps, failedAt := rec.steps, rec.stoppedAt
 	if f.wrong != nil {
 		failedAt = f.wrong.at
-		steps = until(steps, failedAt+r.clock.units(0.1)) // so that most concurrent calls have their answers
+		steps = until(steps, max(failedAt, f.shownAt)+r.clock.units(0.1)) // so that most concurrent calls have their answers
 	}
 	steps, thinned := thin(steps, min(rec.thinned, len(steps)), pageSize)
 

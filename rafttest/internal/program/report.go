@@ -26,7 +26,8 @@ type Failure struct {
 	Suspects []rule.Finding
 	// Trace shows the run. It is nil without Config.Record.
 	Trace *trace.Trace
-	// wrong is the call with the wrong answer, or nil.
+	// wrong is the call with the wrong answer, or nil. The answer that has exposed it came at shownAt.
+	shownAt  time.Duration
 	wrong    *circumstances
 	timeline []event
 	legend   string
