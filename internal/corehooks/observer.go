@@ -14,6 +14,16 @@ type Carrier struct {
 	Observe func(Start) Observer
 }
 
+// KeepCarrier returns a logger that replaces an old one. If that had a Carrier, so has the result.
+func KeepCarrier(old, replacement *slog.Logger) *slog.Logger {
+	carrier, watched := old.Handler().(Carrier)
+	if !watched {
+		return replacement
+	}
+	carrier.Handler = replacement.Handler()
+	return slog.New(carrier)
+}
+
 // Start is what a member has found at its start. The core has not checked these values yet.
 type Start struct {
 	ID uint64
