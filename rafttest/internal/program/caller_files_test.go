@@ -45,7 +45,7 @@ func openOwnFiles(c *caller) (*ownFiles, error) {
 	}
 	for _, snapshot := range snapshots {
 		base = snapshot.(*raftpb.Snapshot).Metadata
-		c.Fail(o.ApplySnapshot(snapshot.(*raftpb.Snapshot)))
+		c.Fail(o.ApplySnapshot(o.withData(snapshot.(*raftpb.Snapshot))))
 	}
 	if len(entries) > 0 && entries[0].Index > base.Index+1 {
 		return nil, fmt.Errorf("the snapshot is at %d, but the log begins at %d", base.Index, entries[0].Index)
@@ -65,6 +65,33 @@ func openOwnFiles(c *caller) (*ownFiles, error) {
 	o.log, _ = c.FS.Open(o.path("log"), false)
 	o.end, _ = o.log.Size()
 	return o, errors.Join(o.log.Sync(), c.FS.SyncDir(c.Dir))
+}
+
+// withData completes a snapshot, whose data may be in a file of their own.
+func (o *ownFiles) withData(snapshot *raftpb.Snapshot) *raftpb.Snapshot {
+	if !o.caller.has("a file for the counts") {
+		return snapshot
+	}
+	snapshot.Data = []byte("{}")
+	records, _ := o.read(countsFile(snapshot), func() proto.Message { return &raftpb.Snapshot{} })
+	for _, record := range records {
+		snapshot.Data = record.(*raftpb.Snapshot).Data
+	}
+	return snapshot
+}
+
+func countsFile(snapshot *raftpb.Snapshot) string {
+	return fmt.Sprint("counts-", snapshot.Metadata.Index)
+}
+
+func (o *ownFiles) storeSnapshot(snapshot *raftpb.Snapshot) error {
+	if o.caller.has("a file for the counts") {
+		err := o.replace(countsFile(snapshot), framed(snapshot))
+		if err != nil && !o.caller.has("ignores a failure of that file") {
+			return err
+		}
+	}
+	return o.replace("snapshot", framed(snapshot))
 }
 
 func (o *ownFiles) path(name string) string { return filepath.Join(o.caller.Dir, name) }
@@ -165,7 +192,7 @@ func (o *ownFiles) persist(write func() error) error {
 // store writes in the order of the rule WriteOrder.
 func (o *ownFiles) store(snapshot *raftpb.Snapshot, hs *raftpb.HardState, writeLog func() error) error {
 	if snapshot.GetMetadata().GetIndex() > 0 {
-		if err := o.replace("snapshot", framed(snapshot)); err != nil {
+		if err := o.storeSnapshot(snapshot); err != nil {
 			return err
 		}
 	}
@@ -207,7 +234,7 @@ func (o *ownFiles) compact(index uint64, conf *raftpb.ConfState, data []byte) er
 	if err != nil {
 		return err
 	}
-	if err := o.persist(func() error { return o.replace("snapshot", framed(snapshot)) }); err != nil {
+	if err := o.persist(func() error { return o.storeSnapshot(snapshot) }); err != nil {
 		if o.caller.has("keeps its log if a snapshot fails") {
 			return nil
 		}

@@ -42,6 +42,7 @@ func diskErrorBugs() (planted []simtest.PlantedBug) {
 		{rule.CheckDiskErrors, "ignores a failed sync of its snapshot", "failSnapshots", "a sync of snapshot.tmp had failed"},
 		{rule.CheckDiskErrors, "ignores a failed sync of its state", "failVotes", "a sync of state.tmp had failed"},
 		{rule.CheckDiskErrors, "ignores a failed directory sync of its state", "failVotes", "a directory sync for state had failed"},
+		{rule.CheckDiskErrors, "a file for the counts, ignores a failure of that file", "failWrites", `(?s)rule Linearizability.*counts-\d+.* had failed`},
 		{rule.NeverRetrySync, "retries a sync", "failWrites", "the same process synced again"},
 		{rule.SyncAtStart, "no rewrite at start", "failWrites", "a sync of log had failed .*" + later},
 		{rule.SyncAtStart, "no rewrite at start", "dieInWrites", "a sync of log had failed .*" + later},
@@ -72,7 +73,7 @@ func TestDiskErrorsPassCorrectCallers(t *testing.T) {
 		{"own files, keeps its log if a snapshot fails, panics if it cannot start", 3, 0},
 		{"own files, writes everything again after an error", 3, time.Millisecond},
 		{"own files, no Watch", 3, 0},
-		{"own files", 1, 0},
+		{"own files, a file for the counts", 1, 0},
 		{"a worker, separate acknowledgements, only the leader serves", 2, 2 * time.Millisecond},
 		{"RawNode", 5, 0},
 	} {
@@ -88,6 +89,18 @@ func TestDiskErrorsPassCorrectCallers(t *testing.T) {
 				assert.Greater(t, result.DiskFailures, 4)
 			}
 		})
+	}
+}
+
+// A later episode must not take the data of a failed sync for durable.
+func TestAllDiskFaultsPassACorrectCaller(t *testing.T) {
+	tier.Long(t)
+	cfg := callerWith(nil, "a worker", "separate acknowledgements")
+	cfg.ExtraFaults = program.DiskErrors | program.FatalSyncs | program.FlippedBits
+	cfg.SyncTime = time.Millisecond
+	for _, cfg.Seed = range tier.Seeds(tier.Size(1, 10)) {
+		f := program.Run(t, cfg).Failure
+		require.True(t, f == nil, "seed %d: %v", cfg.Seed, f)
 	}
 }
 

@@ -249,7 +249,5 @@ func trimmedContent(files *memfs.FS, name string) []byte {
 	}
 	defer f.Close()
 	size, _ := f.Size()
-	content := make([]byte, size)
-	_, _ = f.ReadAt(content, 0)
-	return bytes.TrimRight(content, "\x00")
+	return bytes.TrimRight(readAt(f, 0, int(size)), "\x00")
 }
