@@ -49,7 +49,7 @@ type Program struct {
 	Timeout time.Duration
 	// Workload defines the requests that clients send, and the model that checks the responses. By
 	// default, a command is "key=value", and its response is ignored. A query is a key, and its response
-	// is the value, or empty.
+	// is the value, or empty. The example of [Workload] finds more: it has counters, deletions and large values.
 	//
 	// To read back a key that it wrote, a client calls Workload.Question with the same operation number and
 	// random sequence that Workload.Command got. So both functions should generate the key first.
@@ -160,6 +160,8 @@ const maxProgramMembers = 9
 // Check performs n runs, with consecutive seeds. At the first failure, it looks for the fewest episodes that break the same
 // rule. Then it ends the test with that rule, the last events, and the values of Seed and Only that repeat them. A run in which no write succeeds is a failure too.
 // With go test -artifacts, it also writes that run as a web page into [testing.T.ArtifactDir].
+//
+// Some faults take turns by seed, so run at least four. Run hundreds at night, from a new Seed.
 //
 // Check logs what it has tested and what it could not, which go test -v shows. Do not call it inside synctest.Test.
 func (p Program) Check(t *testing.T, n int) {

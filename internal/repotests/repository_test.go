@@ -366,6 +366,7 @@ func TestDocsShowTestedPrograms(t *testing.T) {
 			function(t, filepath.Join("rafttest", "watch_example_test.go"), "runLoop"),
 			function(t, filepath.Join("examples", "kv", "program_test.go"), "startOn"),
 			function(t, filepath.Join("examples", "kv", "program_test.go"), "processOf"),
+			function(t, filepath.Join("rafttest", "seeds_test.go"), "withSeeds"),
 		},
 		filepath.Join("docs", "core", "configuration-changes.md"): {
 			function(t, "example_force_test.go", "forceAlone"),
