@@ -2,6 +2,7 @@ package program_test
 
 import (
 	"context"
+	"fmt"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest/internal/program"
 	"github.com/raft/raft/rafttest/internal/rule"
@@ -82,5 +84,15 @@ func TestAnUnknownBugGetsNoHint(t *testing.T) {
 			assert.Regexp(t, `does not fit:\s.*= "1\d\d"`, f.Text)
 			assert.Empty(t, f.Suspects, "%s, seed %d: %v", habit, i, f)
 		}
+	}
+}
+
+func TestACompactedLastTermIsNamed(t *testing.T) {
+	for cause, want := range map[error]int{raft.ErrCompacted: 1, raft.ErrConfig: 0} {
+		f := program.Run(t, program.Config{Start: func(program.Server) (program.Process, error) {
+			return program.Process{}, fmt.Errorf("starting: %w", cause)
+		}}).Failure
+		require.NotNil(t, f)
+		assert.Len(t, f.Suspects, want, "%v", f)
 	}
 }

@@ -195,16 +195,16 @@ func (p *process) stopped(what string, err error) {
 		reason := strings.ReplaceAll(err.Error(), string(s.dir)+string(filepath.Separator), "")
 		p.crash(killed, fmt.Sprintf(", because it %s: %.120q", what, reason))
 	case !s.leaving.Load() && !s.run.watch.WasRemoved(s.raftID()):
-		s.run.fail(rule.Recovery.Findingf("member %d %s: %v", s.name(), what, err), suspectTerm(err)...)
+		s.run.fail(rule.Recovery.Findingf("member %d %s: %v", s.name(), what, err), p.suspectTerm(err)...)
 	}
 }
 
-// suspectTerm explains the core's refusal to start with a log whose last index has no term.
-func suspectTerm(err error) []rule.Finding {
-	if !errors.Is(err, raft.ErrCompacted) || !strings.Contains(err.Error(), "raft: reading the term of entry") {
+// suspectTerm explains ErrCompacted from Start. The core returns it if the last index of the log has no term.
+func (p *process) suspectTerm(err error) []rule.Finding {
+	if p.api.Load() != nil || !errors.Is(err, raft.ErrCompacted) {
 		return nil
 	}
-	f := rule.ReadBack.Findingf("Storage.Term has returned ErrCompacted for the index that LastIndex returns")
+	f := rule.ReadBack.Findingf("Start has failed with ErrCompacted: does Storage.Term return that for the index of LastIndex?")
 	f.Fix = "Keep the term of the last compacted entry. Term must return it for FirstIndex-1, also if the log is empty."
 	return []rule.Finding{f}
 }
