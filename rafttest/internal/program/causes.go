@@ -380,24 +380,26 @@ func (q *inquiry) describeRestore(r watch.Restore, wrong porcupine.Operation, is
 	isLater := func(op porcupine.Operation) bool { return isDoubted(op) && op.Return >= wrong.Return }
 	f := r.Finding
 	f.Text += fmt.Sprintf(". Since then, it has given no right answer to %s", quoteShort(inputOf(wrong).Data))
+	question := fmt.Sprintf("was its state exactly that of entry %d?", r.Index)
+	if r.IsSnapshot {
+		question = "was the snapshot complete, and did it replace the whole state?"
+	}
 	switch {
 	case q.isOld(wrong, isLater):
 		f.Text += ". Its answer is that of an older state"
 	case q.isAhead(r, wrong, isLater):
 		f.Text += ". Its answer would fit if it had applied some commands twice"
+		question = fmt.Sprintf("did the restored state already have entries after %d?", r.Index)
 		if r.IsSnapshot {
 			f.Rule = rule.SnapshotMatchesIndex
 		}
-		if !r.Replays {
-			f.Text += fmt.Sprintf(": did the restored state already have entries after %d?", r.Index)
-			f.Fix = "Store the state and its applied index atomically, and take a snapshot's data and index from the same applied entry. At start, set Config.Applied to that index."
-		}
+	}
+	if r.Replays {
 		return f
 	}
-	if r.IsSnapshot {
-		f.Text += ": was the snapshot complete, and did it replace the whole state?"
-	} else if !r.Replays {
-		f.Text += fmt.Sprintf(": was the state of entry %d stored, and restored in full?", r.Index)
+	f.Text += ": " + question
+	if !r.IsSnapshot {
+		f.Fix = "Store the whole state together with the index of its last applied entry, also in a snapshot. At start, restore it, and set Config.Applied to that index."
 	}
 	return f
 }
@@ -415,5 +417,6 @@ func (q *inquiry) isAhead(r watch.Restore, wrong porcupine.Operation, isLater fu
 	ops := q.without(func(op porcupine.Operation) bool {
 		return op.Call != wrong.Call && (isLater(op) || op.Return > wrong.Call)
 	})
-	return len(copies) > 0 && q.fits(slices.Concat(ops, copies[max(0, len(copies)-most):]), wrong.Return)
+	needsThem := len(copies) > 0 && !q.fits(ops, wrong.Return)
+	return needsThem && q.fits(slices.Concat(ops, copies[max(0, len(copies)-most):]), wrong.Return)
 }

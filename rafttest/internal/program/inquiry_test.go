@@ -89,3 +89,21 @@ func TestInquiryBlamesTheWrongAnswer(t *testing.T) {
 		})
 	}
 }
+
+// A restarted member adds 1 to a counter, while another one's call overlaps.
+func TestInquiryTellsAStateThatIsAheadFromOneThatIsBehind(t *testing.T) {
+	model := cluster.RegisterModel()
+	model.Init = func() any { return 0 }
+	model.Step = func(state, _, output any) (bool, any) {
+		count, answer := state.(int)+1, output.([]byte)
+		return answer == nil || string(answer) == fmt.Sprint(count), count
+	}
+	for answer, isAhead := range map[string]bool{"2": false, "4": true} {
+		h := historyOf(t, "1 1 k, 2 0 restart, 1 2 k, 2 3 k")
+		h.ops[0].Output, h.ops[1].Output, h.ops[2].Output = []byte("1"), []byte("2"), []byte(answer)
+		h.ops[1].Return, h.ops[2].Call = h.ops[2].Call, h.ops[1].Return
+		d := newInquiry(model, false, h, nil, h.ops[2]).diagnose()
+		require.Len(t, d.suspects, 1)
+		assert.Equal(t, isAhead, strings.Contains(d.suspects[0].Text, "twice"), d.suspects[0].Text)
+	}
+}
