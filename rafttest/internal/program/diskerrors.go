@@ -138,7 +138,7 @@ func (v *survey) failVotes() {
 	}, inVote)
 }
 
-// failSnapshots fails the operations of a member that installs a snapshot from its leader.
+// failSnapshots fails the operations of a member that receives and installs a snapshot from its leader.
 func (v *survey) failSnapshots() {
 	v.rounds(always(v.follower()), func(s *server) {
 		if !s.isUp() && v.catchUp(s) { // it has lost the snapshot of the last round, and has got it again
@@ -149,7 +149,7 @@ func (v *survey) failSnapshots() {
 			v.stopClients()
 			v.catchUp(s)
 		}
-	}, inSnapshot)
+	}, inSnapshot, otherwise) // a transport may store the snapshot before the core sees it
 }
 
 // catchUp starts a member, and reports whether it has begun to install a snapshot.

@@ -125,7 +125,8 @@ func (sb *sabotage) uses(faults Faults) map[string]bool {
 	defer sb.mu.Unlock()
 	uses := map[string]bool{}
 	for at := range sb.seen {
-		if faults&DiskErrors != 0 || at.kind == memfs.Sync {
+		isListed := at.occasion != atStart || sb.failed[at.use] // the first start has many that no episode can reach
+		if isListed && (faults&DiskErrors != 0 || at.kind == memfs.Sync) {
 			uses[at.use.String()] = sb.failed[at.use]
 		}
 	}
