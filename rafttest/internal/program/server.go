@@ -7,7 +7,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -192,8 +191,7 @@ func (p *process) stopped(what string, err error) {
 	case p.Crashed():
 	case p.excused.Load():
 		p.gaveUp.Store(true)
-		reason := strings.ReplaceAll(err.Error(), string(s.dir)+string(filepath.Separator), "")
-		p.crash(killed, fmt.Sprintf(", because it %s: %.120q", what, reason))
+		p.crash(killed, fmt.Sprintf(", because it %s: %.160q", what, err))
 	case !s.leaving.Load() && !s.run.watch.WasRemoved(s.raftID()):
 		s.run.fail(rule.Recovery.Findingf("member %d %s: %v", s.name(), what, err), p.suspectTerm(err)...)
 	}
