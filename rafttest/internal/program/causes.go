@@ -379,7 +379,7 @@ func (q *inquiry) wrongRestore(isDoubted func(porcupine.Operation) bool) diagnos
 func (q *inquiry) describeRestore(r watch.Restore, wrong porcupine.Operation, isDoubted func(porcupine.Operation) bool) rule.Finding {
 	isLater := func(op porcupine.Operation) bool { return isDoubted(op) && op.Return >= wrong.Return }
 	f := r.Finding
-	f.Text += fmt.Sprintf(". Since then, it has given no right answer to %s", quoteShort(inputOf(wrong).Data))
+	f.Text += fmt.Sprintf(". No later call shows that it had the right answer to %s", quoteShort(inputOf(wrong).Data))
 	question := fmt.Sprintf("was its state exactly that of entry %d?", r.Index)
 	if r.IsSnapshot {
 		question = "was the snapshot complete, and did it replace the whole state?"

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -17,19 +19,26 @@ import (
 )
 
 // garbling is a bug that no rule describes: after so many answers, one member adds 100 to a single one.
+// It has answered that question a moment ago, so a start or a snapshot is not to blame.
 func garbling(cfg program.Config, after int64) program.Config {
 	start := cfg.Start
 	var answers atomic.Int64
 	cfg.Start = func(s program.Server) (program.Process, error) {
 		p, err := start(s)
 		query := p.Query
+		var answered sync.Map
 		p.Query = func(ctx context.Context, question []byte) ([]byte, error) {
+			began := time.Now()
 			answer, err := query(ctx, question)
-			if err == nil && answers.Add(1) == after {
+			if err != nil {
+				return nil, err
+			}
+			last, isRepeated := answered.Swap(string(question), began)
+			if isRepeated && time.Since(last.(time.Time)) < 50*time.Millisecond && answers.Add(1) == after {
 				count, _ := strconv.Atoi(string(answer))
 				answer = []byte(strconv.Itoa(count + 100))
 			}
-			return answer, err
+			return answer, nil
 		}
 		return p, err
 	}
@@ -77,7 +86,7 @@ func TestAnUnknownBugGetsNoHint(t *testing.T) {
 	tier.LongWithRace(t)
 	for _, habit := range []string{"state on disk", "proposes again, skips duplicates", "no Applied, skips applied entries"} {
 		for i := range tier.Size(1, 10) {
-			cfg := garbling(callerWith(nil, quirks(habit)...), int64(70+3*i))
+			cfg := garbling(callerWith(nil, quirks(habit)...), int64(5+i/2))
 			cfg.Only, cfg.Seed = "crashAll breakConnections installSnapshot", uint64(i)
 			f := program.Run(t, cfg).Failure
 			require.NotNil(t, f, habit)

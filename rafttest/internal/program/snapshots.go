@@ -131,9 +131,7 @@ func (r *run) compactWhileLagging() {
 	r.pause(0.3) // the messages for the member are lost meanwhile
 	r.endFaults()
 	r.await(4, func() bool { return s.isUp() && s.status().Applied >= r.leader().status().Applied })
-	if s.status().First > before.First {
-		s.crash(killed)
-	}
+	s.crash(killed)
 }
 
 // interruptSnapshots loses a snapshot on its way. Then it crashes the receiver at one disk operation after
