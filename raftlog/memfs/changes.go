@@ -18,7 +18,7 @@ type change struct {
 	from, to entry
 	// gone is the node that the change removes or replaces, or nil.
 	gone *node
-	// way holds the names of the directories above to, if the node comes from another directory.
+	// way holds the names of the directories above to, if the node is presumed or comes from another directory.
 	way []entry
 }
 

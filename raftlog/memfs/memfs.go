@@ -14,9 +14,9 @@
 // # Directories
 //
 // A new FS cannot know which directories an operator would have made. So it presumes that a directory
-// exists, and is durable, if a program lists it, syncs it or creates a file in it. List shows such a
-// directory only while it holds files. MkdirAll of a directory that was never used creates it, and
-// presumes its parents. Set [FS.DirExists] to replace these guesses.
+// exists, and that its whole path is durable, if a program lists it, syncs it or creates a file in it. List
+// shows such a directory only while it holds files. MkdirAll of a directory that was never used creates it,
+// and presumes its parents. Set [FS.DirExists] to replace these guesses.
 package memfs
 
 import (

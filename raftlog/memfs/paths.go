@@ -23,7 +23,7 @@ func (s *FS) locate(name string, presume bool) (entry, error) {
 	if isRoot(name) {
 		root := entry{dir: s.top, name: name}
 		if root.node() == nil {
-			s.presumeDir(root)
+			s.presumeDir(root, name)
 			root.node().hidden = false
 		}
 		return root, nil
@@ -48,7 +48,7 @@ func (s *FS) find(name string, presume bool) (*node, error) {
 		if !presume || !s.mayExist(name) {
 			return nil, syscall.ENOENT
 		}
-		s.presumeDir(e)
+		s.presumeDir(e, name)
 	}
 	return e.node(), nil
 }
@@ -67,11 +67,13 @@ func (s *FS) mayExist(dir string) bool {
 	return !s.tracked[dir] && (s.DirExists == nil || s.DirExists(dir))
 }
 
-func (s *FS) presumeDir(e entry) {
+// presumeDir also makes the directories above durable. A program that found the directory missing might
+// have synced those, as raftlog does.
+func (s *FS) presumeDir(e entry, name string) {
 	dir := newDir()
 	dir.presumed = true
 	dir.hidden = true
-	s.record(change{node: dir, to: e})
+	s.record(change{node: dir, to: e, way: s.wayTo(name)})
 	s.commitLast()
 }
 
@@ -92,7 +94,7 @@ func (s *FS) makeDir(name string, isParent bool) error {
 	case e.node() != nil:
 		return syscall.ENOTDIR
 	case presume && s.mayExist(name):
-		s.presumeDir(e)
+		s.presumeDir(e, name)
 	case s.off:
 		return ErrPower
 	default:

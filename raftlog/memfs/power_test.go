@@ -255,6 +255,7 @@ func TestPresumedDirectories(t *testing.T) {
 		{"the parents of a new directory", "mkdir d/e, put d/e/f a, syncdir d/e, syncdir d", "d/ d/e/ d/e/f=a"},
 		{"not the new directory", "mkdir d/e, put d/e/f a, syncdir d/e", "d/"},
 		{"no parent below a new directory", "mkdir d, syncdir ., mkdir d/e/g, syncdir d/e", "d/"},
+		{"the whole path of a presumed one", "mkdir d, put d/e/f a, syncdir d/e", "d/ d/e/ d/e/f=a"},
 		{"a directory that was seen before", "syncdir d, mkdir d, put d/f a, syncdir d", "d/ d/f=a"},
 		{"an empty one is not listed", "syncdir d, put e/f a, rm e/f, syncdir e", ""},
 		{"an empty one leaves its name free", "syncdir d, put d a, syncdir .", "d=a"},
