@@ -89,7 +89,7 @@ func (n *network) suspects(members int) []rule.Finding {
 type endpoint struct {
 	*memnet.Process
 	net *network
-	// listening ends when the listener is closed, but not at a crash.
+	// listening ends when the listener is closed or Process.Close has returned, but not at a crash.
 	listening     context.Context
 	stopListening context.CancelFunc
 }
@@ -100,30 +100,21 @@ func (n *network) spawn(id uint64) endpoint {
 	return e
 }
 
-// Accept fails only after Close, also if the process has crashed. Many programs exit when their listener fails.
+// Accept does not fail at a crash, because many programs exit when their listener fails. It gives the program
+// a minute to close the listener. Then it fails anyway, in case Start or Process.Close waits for it.
 func (e endpoint) Accept() (net.Conn, error) {
 	e.net.accepting.Store(true)
 	if conn, err := e.Process.Accept(); err == nil {
 		return conn, nil
 	}
-	<-e.listening.Done()
-	return nil, &net.OpError{Op: "accept", Net: e.Addr().Network(), Addr: e.Addr(), Err: net.ErrClosed}
+	sleep(e.listening, time.Minute)
+	e.stopListening()
+	return nil, &net.OpError{Op: "accept", Net: "tcp", Addr: e.Addr(), Err: net.ErrClosed}
 }
 
 func (e endpoint) Close() error {
 	defer e.stopListening()
 	return e.Process.Close()
-}
-
-// awaitClose gives the program time to close the listener after a crash. A program may leave that to the
-// exit of its process. So Accept also fails when the result is called, or after a minute, in case
-// Process.Close waits for Accept.
-func (e endpoint) awaitClose() (exit func()) {
-	timer := time.AfterFunc(time.Minute, e.stopListening)
-	return func() {
-		timer.Stop()
-		e.stopListening()
-	}
 }
 
 func (e endpoint) dial(ctx context.Context, address string) (net.Conn, error) {

@@ -65,6 +65,20 @@ func TestCrashDoesNotFailAccept(t *testing.T) {
 	}
 }
 
+func TestCrashEndsAnAcceptInStart(t *testing.T) {
+	var failed atomic.Bool
+	result := program.Run(t, idle(func(s program.Server) func() {
+		time.Sleep(3 * time.Second) // so that a crash falls into Start
+		_, _ = s.Dial(context.Background(), s.Members[s.ID])
+		if _, err := s.Listener.Accept(); err != nil {
+			failed.Store(true)
+		}
+		return func() {}
+	}))
+	require.Nil(t, result.Failure)
+	require.True(t, failed.Load(), "no crash has fallen into Start")
+}
+
 func TestRedialWithoutAPauseLetsTimePass(t *testing.T) {
 	result := program.Run(t, idle(func(s program.Server) func() {
 		ctx, cancel := context.WithCancel(context.Background())

@@ -230,7 +230,7 @@ func (p *process) Crashed() bool { return p.crashed.Load() }
 // close ends a crashed process. It first lets the calls return, whose contexts are cancelled.
 func (p *process) close() {
 	s, r := p.server, p.server.run
-	defer p.net.awaitClose()()
+	defer p.net.stopListening()
 	for range 100 {
 		time.Sleep(r.clock.draw(r.clock.units(0.02), sourceServer, s.id))
 		if p.calls.Load() == 0 {
