@@ -94,7 +94,7 @@ func (c *Conn) opError(op string, err error) error {
 	if err == nil || err == io.EOF {
 		return err
 	}
-	return &net.OpError{Op: op, Net: c.peer.local.Network(), Source: c.local, Addr: c.peer.local, Err: err}
+	return &net.OpError{Op: op, Net: "tcp", Source: c.local, Addr: c.peer.local, Err: err}
 }
 
 // failure returns why this end can neither read nor write now, or nil.

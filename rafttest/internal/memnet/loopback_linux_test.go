@@ -163,7 +163,9 @@ func TestListenerAgreesWithLoopback(t *testing.T) {
 			for _, s := range slices.Concat(a[:], b[:]) {
 				defer s.Close()
 				_, _, err := net.SplitHostPort(s.LocalAddr().String())
-				results = append(results, s.LocalAddr().Network(), describe(err))
+				_, isTCP := s.LocalAddr().(*net.TCPAddr)
+				nameFitsType := isTCP == (s.LocalAddr().Network() == "tcp")
+				results = append(results, fmt.Sprint(nameFitsType), describe(err))
 			}
 			equal := func(x, y net.Addr) string { return fmt.Sprint(x.String() == y.String()) }
 			return append(results, equal(a[0].LocalAddr(), b[0].LocalAddr()), equal(a[0].LocalAddr(), a[1].RemoteAddr()),

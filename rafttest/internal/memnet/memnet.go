@@ -209,7 +209,7 @@ func (p *Process) Accept() (net.Conn, error) {
 }
 
 func (p *Process) opError(op string, err error) error {
-	return &net.OpError{Op: op, Net: p.Addr().Network(), Addr: p.Addr(), Err: err}
+	return &net.OpError{Op: op, Net: "tcp", Addr: p.Addr(), Err: err}
 }
 
 // Addr implements net.Listener.
@@ -278,7 +278,7 @@ func (p *Process) Dial(ctx context.Context, address string) (net.Conn, error) {
 	for !hasPassed(arrives) && ctx.Err() == nil {
 		waitUntil(waiting, arrives)
 	}
-	return nil, &net.OpError{Op: "dial", Net: addr(address).Network(), Addr: addr(address), Err: cmp.Or(ctx.Err(), refusal)}
+	return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: addr(address), Err: cmp.Or(ctx.Err(), refusal)}
 }
 
 func (n *Net) roundTrip(from, to uint64) time.Duration {
@@ -343,12 +343,7 @@ func waitUntil(c *sync.Cond, times ...time.Time) {
 // addr implements net.Addr.
 type addr string
 
-// Network returns "tcp" if the address has a port.
-func (a addr) Network() string {
-	if _, _, err := net.SplitHostPort(string(a)); err != nil {
-		return "memory"
-	}
-	return "tcp"
-}
+// Network does not return "tcp", because a program may conclude from that name that it has a *net.TCPAddr.
+func (addr) Network() string { return "memory" }
 
 func (a addr) String() string { return string(a) }
