@@ -248,7 +248,7 @@ func (f ledgerFile) WriteAt(b []byte, offset int64) (int, error) {
 
 // add takes a write, and the bytes that it has replaced. Zeros are free space, and so make no span.
 func (f ledgerFile) add(s span, old []byte, isWhole bool) {
-	if !isWhole || len(bytes.TrimLeft(s.data, "\x00")) == 0 {
+	if !isWhole || bytes.Count(s.data, []byte{0}) == len(s.data) {
 		f.erase(s.offset, s.end())
 		return
 	}

@@ -174,14 +174,16 @@ func (t target) choose(want aim, questions []string, rng *rand.Rand) (_ bit, fou
 		spans = spans[max(0, len(spans)-recent):]
 	}
 	for {
-		var bits []bit
+		var b bit
+		candidates := 0
 		for _, s := range spans {
-			for _, index := range want.indexesIn(s.data, questions) {
-				bits = append(bits, bit{span: s, index: index})
+			indexes := want.indexesIn(s.data, questions)
+			candidates += len(indexes)
+			if len(indexes) > 0 && rng.IntN(candidates) < len(indexes) { // so each candidate has the same chance
+				b = bit{span: s, index: pick(rng, indexes...)}
 			}
 		}
-		if len(bits) > 0 {
-			b := pick(rng, bits...)
+		if candidates > 0 {
 			b.mask = want.mask(b.data[b.index], rng)
 			return b, true
 		}
