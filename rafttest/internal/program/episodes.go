@@ -205,7 +205,7 @@ func (r *run) interruptCompaction() {
 func (r *run) deposeLeader() {
 	old := r.leader()
 	r.cutOff(old)
-	r.goroutines.Go(func() { r.burst(old, 5, r.timeout()) })
+	r.goroutines.Go(func() { r.burst(old, 12, r.timeout()) }) // more than will replace them
 	r.await(4, func() bool { return r.leader() != old && r.leader().status().Leads })
 	for range 2 {
 		r.writeAndReadBack(r.leader(), slices.Clone(r.servers), r.timeout()/6)
