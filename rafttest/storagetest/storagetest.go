@@ -109,7 +109,8 @@ type PowerLoser interface {
 	// Restart opens the store again, as after the end of the process. The receiver is not used
 	// afterwards.
 	Restart() (Store, error)
-	// LosePower is like Restart, but first drops all unsynced data.
+	// LosePower is like Restart, but first drops unsynced data. Drop all of it to find missing syncs. In a second
+	// run, keep a random part, to test how the store opens a torn file.
 	LosePower() (Store, error)
 }
 

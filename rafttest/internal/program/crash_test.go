@@ -85,3 +85,16 @@ func TestCorrectCallersPassOnRealFiles(t *testing.T) {
 		})
 	}
 }
+
+func TestAStartThatFailsOnTornWritesGetsItsFix(t *testing.T) {
+	cfg := callerWith(nil, "own files", "refuses a torn log")
+	cfg.Only = "interruptWrites interruptCompaction quiet"
+	_, f := firstFailure(t, cfg)
+	assert.Contains(t, f.String(), "Truncate a torn last write")
+
+	// The twin opens its files, and then fails for another reason.
+	cfg = callerWith(nil, "bootstraps until it has applied")
+	cfg.Only = "interruptBootstrap"
+	_, f = firstFailure(t, cfg)
+	assert.NotContains(t, f.String(), "torn")
+}

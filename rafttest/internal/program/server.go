@@ -49,6 +49,9 @@ type process struct {
 	api atomic.Pointer[Process]
 	// calls counts the running calls of api.
 	calls atomic.Int64
+	// followsTornWrites is hasTornWrites of the process before. attached is set by Server.Watch.
+	followsTornWrites bool
+	attached          atomic.Bool
 	// hasStarted is set once a watched core has accepted its Storage.
 	hasStarted atomic.Bool
 
@@ -136,6 +139,9 @@ func (s *server) switchOff(how ending) {
 func (s *server) start(files *memfs.FS) *process {
 	r := s.run
 	p := &process{server: s, files: files, net: r.net.spawn(s.id), started: time.Now()}
+	if last := s.process.Load(); last != nil {
+		p.followsTornWrites = last.hasTornWrites()
+	}
 	var below medium = files
 	if r.ExtraFaults&(DiskErrors|FatalSyncs) != 0 {
 		p.faulty = newFaultyFS(files, p)
@@ -175,6 +181,7 @@ func (p *process) attach(cfg *raft.Config) {
 		r.fail(rule.Setup.Findingf("Server.Watch needs the complete Config: call it just before you start the Node or RawNode"))
 	case p.learnID(cfg.ID):
 		r.journal.count(func(c *Coverage) { c.Watched = 1 })
+		p.attached.Store(true)
 		r.watch.Attach(cfg, p)
 	}
 }
@@ -193,8 +200,23 @@ func (p *process) stopped(what string, err error) {
 		p.gaveUp.Store(true)
 		p.crash(killed, fmt.Sprintf(", because it %s: %.160q", what, err))
 	case !s.leaving.Load() && !s.run.watch.WasRemoved(s.raftID()):
-		s.run.fail(rule.Recovery.Findingf("member %d %s: %v", s.name(), what, err), p.suspectTerm(err)...)
+		f := rule.Recovery.Findingf("member %d %s: %v", s.name(), what, err)
+		if p.cannotOpenRemains() {
+			f.Fix = "Start has failed before it called Server.Watch, on files whose last changes were cut short. " +
+				"Truncate a torn last write, also one that reads as zeros. Sync each file, and its directory, before anything relies on it."
+		}
+		s.run.fail(f, p.suspectTerm(err)...)
 	}
+}
+
+// cannotOpenRemains reports whether a failed Start has not got as far as the core, which earlier ones have.
+func (p *process) cannotOpenRemains() bool {
+	return p.followsTornWrites && p.api.Load() == nil && !p.attached.Load() && p.server.status().Watched()
+}
+
+// hasTornWrites reports whether a process that has ended may have left a part of a change on Server.FS.
+func (p *process) hasTornWrites() bool {
+	return p.isUsed() && (p.ending == powerLost || p.ending == writesTorn || p.failure.Load() != nil)
 }
 
 // suspectTerm explains ErrCompacted from Start. The core returns it if the last index of the log has no term.
