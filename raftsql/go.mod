@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/ncruces/go-sqlite3 v0.38.0
-	github.com/raft/raft v0.0.0-20270101114354-ae0bd8fdf6ce
+	github.com/raft/raft v0.0.0-20270101143828-77c3f4698cb8
 	github.com/stretchr/testify v1.12.1
 )
 
