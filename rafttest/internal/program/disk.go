@@ -163,13 +163,16 @@ type file struct {
 	name string
 }
 
-func (f file) beforeWrite() {
-	f.disk.before(memfs.Write)
+// truncation is an operation for which memfs has no kind.
+const truncation memfs.OpKind = "truncate"
+
+func (f file) beforeWrite(kind memfs.OpKind) {
+	f.disk.before(kind)
 	f.disk.note(func() { f.disk.written[f.name] = f.disk.clock })
 }
 
 func (f file) WriteAt(b []byte, offset int64) (int, error) {
-	f.beforeWrite()
+	f.beforeWrite(memfs.Write)
 	return f.File.WriteAt(b, offset)
 }
 
@@ -180,6 +183,6 @@ func (f file) Sync() error {
 
 // Truncate is no method of raftlog.File, but real files and those of memfs have it.
 func (f file) Truncate(size int64) error {
-	f.beforeWrite()
+	f.beforeWrite(truncation)
 	return f.File.(interface{ Truncate(int64) error }).Truncate(size)
 }

@@ -195,9 +195,15 @@ func (r *run) interruptCompaction() {
 		r.traps.set(housekeeping.on(s).thenDiskOps(3*round+r.rand.IntN(3)), crashing(r.anyCrash()))
 		if !r.writeUntil(60, r.traps.isSprung) {
 			s.crash(r.anyCrash())
-			return
+			break
 		}
 		r.await(2, s.isUp)
+	}
+	// A power failure may undo a truncation, but a kill keeps it.
+	if r.truncates.Load() {
+		truncates := trigger(func(m moment) bool { return m.op == truncation && m.api.Load() != nil })
+		r.traps.set(truncates.thenDiskOps(1), crashing(killed))
+		r.writeUntil(60, r.traps.isSprung)
 	}
 }
 

@@ -197,6 +197,8 @@ type run struct {
 	beats atomic.Int64
 	// slowReads is set from the start of an episode until the cluster must make progress.
 	slowReads atomic.Bool
+	// truncates is set once a member has truncated a file after its start.
+	truncates atomic.Bool
 
 	clock   clock
 	net     network

@@ -288,6 +288,9 @@ func (p *process) beforeDiskOp(op memfs.OpKind) {
 		return
 	}
 	s, r := p.server, p.server.run
+	if op == truncation && p.api.Load() != nil {
+		r.truncates.Store(true)
+	}
 	if r.SyncTime > 0 && (op == memfs.Sync || op == memfs.SyncDir) {
 		takes := r.SyncTime
 		if s.slowDisk.Load() {
