@@ -107,7 +107,7 @@ func (r *run) installSnapshot() {
 // The member stores the entries, and goes down before it learns that they are committed. The next leader does not
 // know that it has them, so its first commit index for this member comes with newer entries.
 func (r *run) compactWhileLagging() {
-	const entries = 18
+	const entries = 10 // each further concurrent write can double the time of the linearizability check
 	r.stopClients()
 	s, old := r.follower(), r.leader()
 	if !r.habits.watched || !r.canSpare(s) {
