@@ -75,10 +75,19 @@ func TestFlipsPassCorrectCallers(t *testing.T) {
 				cfg.Only = "crashVoter interruptWrites flipBits interruptCompaction deposeLeader interruptSnapshots flipBits"
 			}
 			var total program.Coverage
-			for _, cfg.Seed = range tier.Seeds(tier.Size(1, 10)) {
+			run := func() {
 				result := program.Run(t, cfg)
 				require.True(t, result.Failure == nil, "seed %d: %v", cfg.Seed, result.Failure)
 				total.Add(result.Coverage)
+			}
+			for _, cfg.Seed = range tier.Seeds(tier.Size(1, 10)) {
+				run()
+			}
+			// A file may be too short for a flip in one run.
+			isMissed := func(kind string) bool { return !total.FlippedKinds[kind] }
+			for i := 0; i < 10 && slices.ContainsFunc(strings.Fields(tt.flipped), isMissed); i++ {
+				cfg.Seed++
+				run()
 			}
 			maps.DeleteFunc(total.FlippedKinds, func(_ string, flipped bool) bool { return !flipped })
 			assert.Subset(t, slices.Collect(maps.Keys(total.FlippedKinds)), strings.Fields(tt.flipped))
