@@ -55,7 +55,9 @@ func TestNodeYield(t *testing.T) {
 		yield := func() {
 			if proposeMore {
 				proposeMore = false
-				assert.NoError(t, node.Propose(t.Context(), []byte("second")))
+				// Propose may wait for the goroutine that calls Yield.
+				go func() { assert.NoError(t, node.Propose(t.Context(), []byte("second"))) }()
+				time.Sleep(time.Nanosecond)
 			}
 		}
 		node, err := raft.RestartNode(&raft.Config{ID: 1, Storage: disk, Yield: yield})
