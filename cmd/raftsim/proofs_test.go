@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -41,8 +42,12 @@ func mutantsOnPage(t *testing.T, page, heading string) (named []string) {
 
 // "raftsim mutants" checks that the models do find these mutants.
 func TestProofsNameMutantsAndMutantsNameModels(t *testing.T) {
-	named := append(mutantsOnPage(t, "develop/proofs.md", "Configuration changes"),
-		mutantsOnPage(t, "core/follower-commits.md", "Why it is safe")...)
+	named := slices.Concat(
+		mutantsOnPage(t, "develop/proofs.md", "Configuration changes"),
+		mutantsOnPage(t, "develop/proofs-reads.md", "Reads"),
+		mutantsOnPage(t, "develop/proofs-replica.md", "The hooks of replica"),
+		mutantsOnPage(t, "core/follower-commits.md", "Why it is safe"),
+	)
 	for _, name := range named {
 		number, unexplored := strings.CutSuffix(name, "†")
 		m, exists := mutants.ByName(number)

@@ -15,7 +15,7 @@ import (
 
 // A member whose state is damaged goes on with Raft. It follows the changes of the members, but its runner discards the
 // commands. Meanwhile it asks the others for a snapshot (mending_search.go), and holds back the entries after that one.
-// docs/develop/proofs.md says why this is safe.
+// docs/develop/proofs-replica.md says why this is safe.
 
 // Damage says why the state of a member cannot be used. It matches raft.ErrDataLoss.
 type Damage struct {

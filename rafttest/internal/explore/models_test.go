@@ -131,7 +131,7 @@ func tableOfModels() string {
 }
 
 func TestManualListsTheModels(t *testing.T) {
-	const path = "../../../docs/develop/proofs.md"
+	const path = "../../../docs/develop/models.md"
 	data, err := os.ReadFile(path)
 	require.NoError(t, err)
 	page := strings.ReplaceAll(string(data), "\r\n", "\n")
