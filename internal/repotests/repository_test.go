@@ -519,12 +519,11 @@ func requirements(t *testing.T, name string) (paths []string) {
 
 func TestDocsDependencies(t *testing.T) {
 	t.Chdir(root)
-	page := "CONTRIBUTING.md"
-	_, list, found := strings.Cut(documents(t)[page], "\n## Dependencies\n")
+	page := filepath.Join("docs", "develop", "dependencies.md")
+	list, found := documents(t)[page]
 	require.True(t, found)
-	list, _, _ = strings.Cut(list, "\n## ")
 	for _, mod := range []string{"go.mod", "raftexample/go.mod", "raftfsm/go.mod", "raftsql/go.mod", "raftsql/tools/go.mod", "compare/go.mod", "tools/go.mod", "rafttest/internal/realparts/go.mod"} {
-		_, section, found := strings.Cut(list, "]("+mod+")")
+		_, section, found := strings.Cut(list, "](../../"+mod+")")
 		require.True(t, found, mod)
 		section, _, _ = strings.Cut(section, "](")
 		listed := regexp.MustCompile(`\w+(\.\w+)+/[\w./-]+`).FindAllString(section, -1)
