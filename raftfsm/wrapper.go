@@ -4,8 +4,7 @@
 //	...
 //	result, err := member.Do(ctx, raftfsm.NewCommand(data))
 //
-// See docs/move/moving.md for how to migrate. The manuals of versions 0.6 and 0.7 provided this wrapper as sample
-// code; this package can read all data that those wrappers stored.
+// See docs/move/moving.md for how to migrate.
 package raftfsm
 
 import (
@@ -38,7 +37,7 @@ type Command struct {
 	Data []byte
 	Time int64 // in Unix nanoseconds
 	// Former selects the legacy encoding, which omits Time. Set it only during an upgrade, while some member still
-	// runs the sample FSM wrapper from the manual of version 0.6.
+	// runs a wrapper that knows only that encoding: see docs/upgrading.md.
 	Former bool
 }
 
@@ -73,8 +72,8 @@ func (c *Command) UnmarshalBinary(encoded []byte) error {
 // on every member and in every replay.
 //
 // For compatibility, Progress stays zero until [Move] is called, or a command in the current encoding
-// (Command.Former is false) is applied. Until then, a Machine behaves exactly like this package's predecessor, the
-// sample FSM wrapper in the manual of version 0.6.
+// (Command.Former is false) is applied. Until then, a Machine behaves exactly like a wrapper that knows only
+// the legacy encoding.
 type Progress struct {
 	Offset  replica.Position // added to a log entry's index and term before the FSM sees them
 	Last    replica.Position // upper bound on the indexes and terms that the FSM has seen

@@ -159,7 +159,7 @@ func (l *Log) release() error {
 
 // Shrink frees disk space now: it deletes the log files that no group needs any more, except for two that
 // it keeps for reuse. Without Shrink, the log frees files only during its next write, and keeps more of
-// them for reuse: six, or about as many as are in use if there is plenty of free disk space.
+// them for reuse: six, or up to 1.25 for each file in use if there is plenty of free disk space.
 func (l *Log) Shrink() error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
