@@ -20,6 +20,8 @@ type survey struct {
 	earlier *diskFailure
 	// left has the number of operations that must pass at each site, or -1 after its failure. The lock of sabotage guards it.
 	left map[site]int
+	// retried has the sites that have got a second failure.
+	retried map[site]bool
 }
 
 // surveying returns the function of an episode.
@@ -29,7 +31,7 @@ func surveying(fault Faults, perform func(*survey)) func(*run) {
 		// Most programs do the same after a failed sync whether or not they have seen the error.
 		rests := fault == FatalSyncs && r.ExtraFaults&DiskErrors != 0 && r.Seed%2 == 1 && r.Only == ""
 		if r.sabotage.hasSeenAny() && !rests {
-			perform(&survey{run: r, fatal: fault == FatalSyncs, left: map[site]int{}})
+			perform(&survey{run: r, fatal: fault == FatalSyncs, left: map[site]int{}, retried: map[site]bool{}})
 		}
 	}
 }
@@ -80,6 +82,18 @@ func (v *survey) rounds(member func(round int) *server, work func(*server), occa
 			return
 		}
 		v.probe(v.sabotage.latest())
+		v.retryIfMasked(v.sabotage.latest())
+	}
+}
+
+// retryIfMasked lets a site fail once more if the process has gone on, and has got a snapshot from its leader
+// before the power was cut. That snapshot has replaced whatever the process had lost.
+func (v *survey) retryIfMasked(f *diskFailure) {
+	v.sabotage.mu.Lock()
+	defer v.sabotage.mu.Unlock()
+	if f.wentOn() && f.process.snapshot.Load() > f.snapshot && !v.retried[f.site] {
+		v.retried[f.site] = true
+		delete(v.left, f.site)
 	}
 }
 

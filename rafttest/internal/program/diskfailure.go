@@ -14,12 +14,14 @@ import (
 
 // diskFailure is the first failed operation of a process, and what has become of it.
 type diskFailure struct {
-	process  *process
-	op       diskOp
-	occasion occasion
-	err      error
-	fatal    bool
-	at       time.Duration
+	process *process
+	op      diskOp
+	site    site
+	err     error
+	fatal   bool
+	at      time.Duration
+	// snapshot is the value of process.snapshot at that time.
+	snapshot uint64
 	// urgent is set if the next write might repair a loss. The power is then cut as soon as the member relies on the data.
 	urgent bool
 
@@ -39,9 +41,10 @@ type powerCut struct {
 	opened  []string
 }
 
-func (p *process) noteFailure(op diskOp, when occasion, err error, fatal bool) *diskFailure {
+func (p *process) noteFailure(op diskOp, at site, err error, fatal bool) *diskFailure {
 	s, r := p.server, p.server.run
-	f := &diskFailure{process: p, op: op, occasion: when, err: err, fatal: fatal, at: r.clock.now()}
+	f := &diskFailure{process: p, op: op, site: at, err: err, fatal: fatal, at: r.clock.now(), snapshot: p.snapshot.Load()}
+	when := at.occasion
 	f.urgent = when == inVote || when == inSnapshot || when == inReady && r.clock.noise(sourceDisk, s.id)%4 > 0
 	p.failure.Store(f)
 	r.note("%s", strings.TrimSpace(fmt.Sprintf("%s fails with %q on member %d %s", f.what(), err, s.name(), when)))
@@ -139,7 +142,7 @@ func (r *run) blameDisk(found rule.Finding, suspects []rule.Finding) (rule.Findi
 	f := failures[i]
 	broken, sequel := f.cause()
 	// A correct program may go on after an error in other work, such as a compaction. Then the loss has another cause.
-	isCertain := f.op.kind == memfs.Sync || f.occasion != otherwise
+	isCertain := f.op.kind == memfs.Sync || f.site.occasion != otherwise
 	if broken != "" && (!isCertain || !slices.Contains(lossRules, found.Rule)) {
 		return found, slices.Concat(f.suspect(broken, sequel), suspects)
 	}

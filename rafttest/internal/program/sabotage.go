@@ -204,7 +204,7 @@ func (p *process) sabotage(op diskOp) error {
 	if f == nil {
 		s.off.Store(true)
 		p.excused.Store(true)
-		sb.failures = append(sb.failures, p.noteFailure(op, when, err, o.fatal))
+		sb.failures = append(sb.failures, p.noteFailure(op, at, err, o.fatal))
 	}
 	if o.fatal && !p.cutOff(killed) { // at once, so that no other goroutine of the process gets ahead
 		return nil
