@@ -73,11 +73,6 @@ func kinds(dir string) []kind {
 	// a sync costs nothing on a file system in memory.
 	below := "; data below " + dir
 	return []kind{
-		{"durable", durable.OneGroup(dir), durable.Settings() + below},
-		{"restart", durable.Restarts(dir), durable.Settings() + below},
-		{"groups", durable.Groups(dir), durable.GroupSettings() + below},
-		{"overload", durable.Overload(dir), durable.OverloadSettings() + below},
-		{"store", store.Requests(dir), store.Settings() + below},
 		{"stack", durable.Stacks(dir), durable.StackSettings() + below},
 		{"coldlog", coldlog.Cases, coldlog.Settings()},
 		{"core", inmem.Core, inmem.Settings()},
@@ -86,6 +81,11 @@ func kinds(dir string) []kind {
 		{"idle", inmem.Idle, inmem.Settings()},
 		{"repair", inmem.Repair, inmem.Settings()},
 		{"encoding", inmem.Encoding, inmem.Settings()},
+		{"durable", durable.OneGroup(dir), durable.Settings() + below},
+		{"restart", durable.Restarts(dir), durable.Settings() + below},
+		{"groups", durable.Groups(dir), durable.GroupSettings() + below},
+		{"overload", durable.Overload(dir), durable.OverloadSettings() + below},
+		{"store", store.Requests(dir), store.Settings() + below},
 	}
 }
 

@@ -17,7 +17,10 @@ const (
 	endMarker   = "<!-- end of the part that compare -manual writes -->\n"
 )
 
-// page is a page of the manual, cut at its markers.
+// fullHeading stands between the overview and the full table.
+const fullHeading = "\n## All rows\n"
+
+// page is a page of the manual, cut at its markers. generated lacks the overview, which follows from it.
 type page struct{ before, generated, after string }
 
 func readManual(name string) (p page, _ error) {
@@ -29,6 +32,9 @@ func readManual(name string) (p page, _ error) {
 	generated, after, ends := strings.Cut(rest, endMarker)
 	if !begins || !ends {
 		return p, fmt.Errorf("-manual %s: it needs the lines %q and %q, in this order", name, beginMarker, endMarker)
+	}
+	if _, full, found := strings.Cut(generated, fullHeading); found {
+		generated = full
 	}
 	return page{before, generated, after}, nil
 }
@@ -60,7 +66,8 @@ func (o options) writeManual(m measure.Machine, rounds int, results []measure.Re
 }
 
 func (p page) write(name string) error {
-	return os.WriteFile(name, []byte(p.before+beginMarker+p.generated+endMarker+p.after), 0o644)
+	generated := "\n" + overview(p.generated) + fullHeading + p.generated
+	return os.WriteFile(name, []byte(p.before+beginMarker+generated+endMarker+p.after), 0o644)
 }
 
 func allCases() (all []measure.Case) {

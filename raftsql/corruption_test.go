@@ -54,7 +54,7 @@ func TestTargetedCorruption(t *testing.T) {
 		})
 	}
 	t.Log(table)
-	manual, err := os.ReadFile("../docs/figures.md")
+	manual, err := os.ReadFile("../docs/figures-costs.md")
 	require.NoError(t, err)
 	for logs, ways := range table {
 		row := fmt.Sprintf("| %d | %d | %d | %d | %d |", logs, ways[byItself], ways[byRecovery], ways[bySalvage], ways[withStatedLoss])

@@ -351,8 +351,8 @@ func TestDocsShowTestedPrograms(t *testing.T) {
 	require.NoError(t, err)
 	loop := function(t, "example_test.go", "drive")
 	for document, programs := range map[string][][]string{
-		"README.md": {strings.Split(strings.TrimSuffix(string(program), "\n"), "\n")},
-		filepath.Join("docs", "core", "start.md"): {function(t, "example_test.go", "start"), loop},
+		filepath.Join("docs", "program", "first.md"): {strings.Split(strings.TrimSuffix(string(program), "\n"), "\n")},
+		filepath.Join("docs", "core", "start.md"):    {function(t, "example_test.go", "start"), loop},
 		filepath.Join("docs", "program", "testing.md"): {
 			function(t, filepath.Join("examples", "counters", "simulation_test.go"), "TestCounters"),
 			function(t, filepath.Join("examples", "counters", "cluster_test.go"), "TestCountersSurviveFaults"),
@@ -387,22 +387,25 @@ func TestDocsShowTestedPrograms(t *testing.T) {
 		}
 		blocks, _ := fences(documents(t)[document])
 		blocks = slices.DeleteFunc(blocks, func(b fence) bool { return b.language != "go" })
-		if document == "README.md" {
-			require.Len(t, blocks, 6, ".ci/install runs these blocks by their numbers")
-			cases, err := os.ReadFile(filepath.Join("protocoltests", "election_test.go"))
-			require.NoError(t, err)
-			assert.Contains(t, string(cases), blocks[3].lines[0])
-			blocks = blocks[4:5]
-		}
 		assert.Equal(t, want, blocks, document)
 	}
 	assert.LessOrEqual(t, len(loop), maxLoopLines)
 }
 
+func TestDocsReadmeShowsAProtocolCase(t *testing.T) {
+	t.Chdir(root)
+	blocks, _ := fences(documents(t)["README.md"])
+	blocks = slices.DeleteFunc(blocks, func(b fence) bool { return b.language != "go" })
+	require.Len(t, blocks, 4, ".ci/install runs these blocks by their numbers")
+	cases, err := os.ReadFile(filepath.Join("protocoltests", "election_test.go"))
+	require.NoError(t, err)
+	assert.Contains(t, string(cases), blocks[2].lines[0])
+}
+
 func TestDocsReadmeCommands(t *testing.T) {
 	t.Chdir(root)
 	blocks, _ := fences(documents(t)["README.md"])
-	want := []string{"go run ./examples/counters -demo", "go test ./... ./raftsql/..."}
+	want := []string{"go run ./examples/kv", "go test ./..."}
 	n := 0
 	for _, b := range blocks {
 		if slices.Equal(b.lines, want) {

@@ -19,7 +19,7 @@ import (
 	"github.com/raft/raft/replica/admin"
 )
 
-// These tests also take pictures. To make that of the README again, run this in the root of the repository:
+// These tests also take pictures. To make that of the manual again, run this in the root of the repository:
 //
 //	export PAGE_SCREENSHOTS=$(mktemp -d)
 //	RAFTTEST_LONG=1 go test ./replica/admin -run TestPageUnderLoad && cp $PAGE_SCREENSHOTS/healthy-1280-light.png docs/page.png
