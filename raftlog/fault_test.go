@@ -404,13 +404,13 @@ func TestFullDiskHasRoomToReleaseAFile(t *testing.T) {
 		require.NoError(t, write(log, func(b *raftlog.Batch) error { return b.SetNote(log.Group(3), padding) }))
 		var states []*memfs.FS
 		for compacted := 1; ; compacted++ {
-			states = append(states, fs.Clone())
+			states = append(states[max(0, len(states)-3):], fs.Clone()) // the last four
 			err := write(log, func(b *raftlog.Batch) error { return b.Compact(log.Group(2), uint64(compacted)) })
 			if err != nil || compacted == last-2 {
 				break
 			}
 		}
-		for _, fs := range states[max(0, len(states)-4):] {
+		for _, fs := range states {
 			fs.Capacity = 1
 			log := reopened(fs)
 			var b raftlog.Batch

@@ -29,7 +29,7 @@ import (
 func TestMachineInMemory(t *testing.T) {
 	race.Skip(t) // TestMachineOnDisk runs the same code
 	machine := testmachine.InMemory
-	machine.Seeds = tier.Size(20, 100)
+	machine.Seeds = tier.Size(8, 100)
 	machine.Run(t)
 }
 

@@ -52,6 +52,7 @@ func paced(perMiB time.Duration) func(*replica.Config) {
 // backups.md: "If the caller's process dies, commands go on within 40 ticks."
 func TestCommandsGoOnAfterTheCallerOfRestoreIsRestarted(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for name, restart := range map[string]bool{"it stays down": false, "it is restarted": true} {
 		runInBubble(t, name, func(t *testing.T) {
 			c := newCluster(t, 3, paced(5*time.Millisecond))
@@ -267,6 +268,7 @@ func (u unhurried) Apply(a Add) int { time.Sleep(time.Millisecond); return u.Cou
 // One goroutine submits as fast as it may. The network and the disks take no time, and Tick is the default.
 func TestRestoreGetsItsTurnBesideSubmit(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for _, onHost := range []bool{false, true} {
 		runInBubble(t, fmt.Sprint("on a Host: ", onHost), func(t *testing.T) {
 			var m *replica.Member[unhurried, Add, int]
@@ -339,6 +341,7 @@ func TestRestoreKeepsItsDeadlineUnderLeading(t *testing.T) {
 // The second restore waits for the first one. No leader changes.
 func TestSecondRestoreSaysWhatItWaitsFor(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var log logText
 		c := newCluster(t, 3, paced(50*time.Millisecond), log.collects)

@@ -36,7 +36,7 @@ func backupOf[M replica.Machine[C, R], C, R any](t *testing.T, m *replica.Member
 
 // bareState returns the snapshot of Counters with these visits, and a key that fills several pieces.
 func bareState(visits int) []byte {
-	return fmt.Appendf(nil, `{"visits": %d, %q: 1}`, visits, strings.Repeat("k", 5<<20))
+	return fmt.Appendf(nil, `{"visits": %d, "%s": 1}`, visits, strings.Repeat("k", 5<<20))
 }
 
 func (c *cluster) visits(id uint64) (n int) {
@@ -47,6 +47,7 @@ func (c *cluster) visits(id uint64) (n int) {
 
 func TestRestoreReplacesTheStateOfAllMembers(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for _, on := range []uint64{1, 2} {
 		runInBubble(t, fmt.Sprint("on member ", on), func(t *testing.T) {
 			source, c := newCluster(t, 1), newCluster(t, 3)
@@ -76,6 +77,7 @@ func TestRestoreReplacesTheStateOfAllMembers(t *testing.T) {
 }
 
 func TestRestoreRefusesBadInput(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		_, err := c.Member(1).Do(t.Context(), Add{strings.Repeat("k", 200<<10), 1})
@@ -125,6 +127,7 @@ func TestBackupOfFirstFormatIsRestored(t *testing.T) {
 // Member 1 leads, and member 2 restores. The links are slow, so that each fault meets the restore at several places.
 func TestRestoreIsWholeOrAbsent(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for name, tt := range map[string]struct {
 		fault func(c *cluster, cancel func())
 		fails bool
@@ -185,6 +188,7 @@ func (c slowWrites) Write(b []byte) (int, error) {
 
 func TestCommandsWaitForARestore(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.add(1, 1)

@@ -57,6 +57,7 @@ func TestLeaderBalanceWithoutCommonGroups(t *testing.T) {
 }
 
 func TestLeaderBalanceSkipsClosingHost(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		for priority, want := range []int{4, 12} {
 			h := newHosts(t, 3, func(cfg *replica.Config) {
@@ -113,6 +114,7 @@ func TestLeaderBalanceIgnoresStoppedMembers(t *testing.T) {
 
 // A slow disk stands for the load of thousands of foundings.
 func TestNewGroupsNeedOneElectionEach(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const groups = 30
 		h := newHosts(t, 3)

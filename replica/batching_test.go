@@ -45,6 +45,7 @@ func TestCallersShareASlowCommit(t *testing.T) {
 // A larger write would need a file of its own, which the log first fills with zeros.
 func TestLeaderWritesABurstInPieces(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := rafttest.NewCluster(t, 3, func(string) *padded { return &padded{} })
 		m := c.Member(c.Leader())
@@ -98,6 +99,7 @@ func submitMiB(t *testing.T, m *replica.Member[*timedDatabase, []byte, uint64], 
 
 // A commit covers at most 4 MiB, so the further calls cannot arrive before it.
 func TestFullCommitDoesNotWaitForCalls(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m, d := afterCommitOf(t, commitTime)
 		before, began := d.commits.Load(), time.Now()
@@ -110,6 +112,7 @@ func TestFullCommitDoesNotWaitForCalls(t *testing.T) {
 
 // One commit has hung long ago. The machine is fast again, and no method of it runs during Close.
 func TestHungCommitDoesNotDelayLaterOnes(t *testing.T) {
+	t.Parallel()
 	for range 5 { // in some runs, a commit begins before the other commands are submitted
 		synctest.Test(t, func(t *testing.T) {
 			m, d := afterCommitOf(t, 20*time.Second)

@@ -192,6 +192,7 @@ func (c *peers) hasRoles(want map[string]string, on ...uint64) {
 }
 
 func TestPeersReplaceANonVoterByANonVoter(t *testing.T) {
+	t.Parallel()
 	for name, delay := range map[string]time.Duration{"at once": 0, "while it joins": tick, "when it votes": 100 * tick} {
 		runInBubble(t, name, func(t *testing.T) {
 			c := newPeers(t, 3)

@@ -28,6 +28,7 @@ func (c *cluster) checksumErrors() (sum uint64) {
 }
 
 func TestChecksumsKeepACommandIntact(t *testing.T) {
+	t.Parallel()
 	for name, fault := range garble.Faults {
 		runInBubble(t, name, func(t *testing.T) {
 			var log logText
@@ -44,6 +45,7 @@ func TestChecksumsKeepACommandIntact(t *testing.T) {
 }
 
 func TestChecksumErrorMarksNoMember(t *testing.T) {
+	t.Parallel()
 	for name, tt := range map[string]struct {
 		text string
 		want uint64

@@ -39,6 +39,7 @@ func rudeConns(cfg *replica.Config, instead func()) {
 }
 
 func TestCloseEndsAlthoughTheNetworkDoesNot(t *testing.T) {
+	t.Parallel()
 	for name, tt := range map[string]struct {
 		// late returns a connection after Close has returned.
 		misbehave func(cfg *replica.Config, hang func(), late func() (net.Conn, error))

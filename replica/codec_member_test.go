@@ -37,6 +37,7 @@ func TestCommandThatCannotBeDecodedHasNoEffect(t *testing.T) {
 
 // The later version writes a command, and the earlier version reads the log.
 func TestCommandWithUnknownFieldStopsMember(t *testing.T) {
+	t.Parallel()
 	for _, fee := range []uint64{0, 3} {
 		cfg := singleMember(t)
 		later, err := Open(t.Context(), cfg, &feeTotal{})

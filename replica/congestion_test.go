@@ -206,6 +206,7 @@ func TestDistanceAndPausesAreNoCongestion(t *testing.T) {
 }
 
 func TestHostBehindCongestedLinksLeadsNoGroup(t *testing.T) {
+	t.Parallel()
 	runInBubble(t, "six idle groups", func(t *testing.T) {
 		links := &congestion{hits: linksOfFirst}
 		network := rafttest.NewNetwork(t, 3, links.attach)
@@ -235,6 +236,7 @@ func TestHostBehindCongestedLinksLeadsNoGroup(t *testing.T) {
 }
 
 func TestReadinessOutlastsABrokenLink(t *testing.T) {
+	t.Parallel()
 	for _, rests := range []bool{false, true} {
 		runInBubble(t, fmt.Sprint("Quiesce ", rests), func(t *testing.T) {
 			links := &congestion{hits: func(from, to uint64) bool { return !linksOfFirst(from, to) }, cuts: true}
@@ -259,6 +261,7 @@ func TestReadinessOutlastsABrokenLink(t *testing.T) {
 }
 
 func TestRestartBehindOneWayLinkIsNotReady(t *testing.T) {
+	t.Parallel()
 	for _, cut := range [][2]uint64{{2, 3}, {3, 2}, {1, 3}, {3, 1}} {
 		runInBubble(t, fmt.Sprint(cut), func(t *testing.T) {
 			links := &congestion{hits: func(from, to uint64) bool { return cut == [2]uint64{from, to} }, cuts: true}

@@ -18,6 +18,7 @@ import (
 // In virtual time, only a timeout would take time.
 func TestLeaderIsReplacedAtOnceWhenItsProcessEnds(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for _, members := range []int{3, 5} {
 		for _, quiesce := range []bool{false, true} {
 			runInBubble(t, fmt.Sprint(members, " members, Quiesce ", quiesce), func(t *testing.T) {
@@ -125,6 +126,7 @@ func (c *cluster) failsOverFast(id uint64) {
 
 // The member that is down sends no report, and may be the first choice among the voters.
 func TestFailoverIsFastWhileAnotherMemberIsDown(t *testing.T) {
+	t.Parallel()
 	for down := uint64(2); down <= 5; down++ {
 		runInBubble(t, fmt.Sprint("member ", down), func(t *testing.T) {
 			c := newCluster(t, 5)

@@ -153,6 +153,7 @@ func prefersHost1(cfg *replica.Config) {
 }
 
 func TestFetchDelaysNoWrite(t *testing.T) {
+	t.Parallel()
 	const groups = 16
 	commands := tier.Size(2, 28) // 8 or 112 MiB
 	for _, rate := range []int{125e6, 25e6} {
@@ -198,6 +199,7 @@ func TestFetchDelaysNoWrite(t *testing.T) {
 }
 
 func TestFetchThatHangs(t *testing.T) {
+	t.Parallel()
 	for name, meanwhile := range map[string]func(c coldLog){
 		"the group serves": func(c coldLog) { c.add(1, 1, 3) },
 		"another group catches up": func(c coldLog) {
@@ -254,6 +256,7 @@ func TestFetchIsAwaitedByClose(t *testing.T) {
 }
 
 func TestFetchThatFailsStopsOnlyItsMember(t *testing.T) {
+	t.Parallel()
 	for name, tt := range map[string]struct {
 		hook     func(read []byte) error
 		dataLoss bool
@@ -279,6 +282,7 @@ func TestFetchThatFailsStopsOnlyItsMember(t *testing.T) {
 
 // The follower stores nothing for longer than one whose link drops large packets is tolerated.
 func TestFetchThatIsSlowBlamesNoFollower(t *testing.T) {
+	t.Parallel()
 	for _, quiesce := range []bool{false, true} {
 		for _, needed := range []bool{false, true} {
 			runInBubble(t, fmt.Sprintf("Quiesce %t, needed for the majority %t", quiesce, needed), func(t *testing.T) {

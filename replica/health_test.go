@@ -159,6 +159,7 @@ func TestHealthOfAMemberThatHalfWorks(t *testing.T) {
 }
 
 func TestLeaderStaysIfAllLinksAreSlow(t *testing.T) {
+	t.Parallel()
 	for _, caller := range []uint64{1, 2} {
 		runInBubble(t, fmt.Sprint("called on ", caller), func(t *testing.T) {
 			c := newWard(t, 1, wrapsDialed(func(conn net.Conn) net.Conn { return trickle{conn} }))
@@ -188,6 +189,7 @@ func (c trickle) Write(b []byte) (written int, err error) {
 
 func TestLeadershipAvoidsAPreferredMemberThatFlaps(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for _, away := range []time.Duration{1100 * time.Millisecond, 3 * time.Second} {
 		runInBubble(t, away.String(), func(t *testing.T) {
 			c := newWard(t, 1, func(cfg *replica.Config) { cfg.Quiesce, cfg.Priority = true, int(1/cfg.ID) })
@@ -206,6 +208,7 @@ func TestLeadershipAvoidsAPreferredMemberThatFlaps(t *testing.T) {
 }
 
 func TestReadinessOutlastsTheDeathOfAnotherMember(t *testing.T) {
+	t.Parallel()
 	for i := range 4 {
 		leader, rests := uint64(1+i%2), i >= 2
 		runInBubble(t, fmt.Sprintf("leader %d, Quiesce %t", leader, rests), func(t *testing.T) {
@@ -271,6 +274,7 @@ func TestStatusNamesAForgottenMove(t *testing.T) {
 
 // Each write arrives as a whole, after almost three seconds.
 func TestLargeCommandPassesLinksThatShowNoProgress(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := (&links{rate: 3e3}).begin(t)
 		_, err := c.Member(1).Do(within(t, 5*time.Minute), Add{strings.Repeat("k", 10<<10), 1})
@@ -280,6 +284,7 @@ func TestLargeCommandPassesLinksThatShowNoProgress(t *testing.T) {
 
 func TestJobThatSlowsItsLeaderEnds(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for _, sync := range []time.Duration{120 * time.Millisecond, 700 * time.Millisecond} {
 		runInBubble(t, sync.String(), func(t *testing.T) {
 			c := rafttest.NewCluster(t, 3, newCounters)

@@ -65,6 +65,7 @@ func TestHostStatusAndMetrics(t *testing.T) {
 
 // The groups of a failed host go on with other leaders. The metrics must still show the failure.
 func TestHostMetricsShowSilentHost(t *testing.T) {
+	t.Parallel()
 	for name, quiesce := range map[string]bool{"awake": false, "resting": true} {
 		runInBubble(t, name, func(t *testing.T) {
 			h := newHosts(t, 3, func(cfg *replica.Config) { cfg.Quiesce = quiesce })

@@ -143,6 +143,7 @@ func writeEvery[M replica.Machine[[]byte, uint64]](t *testing.T, m *replica.Memb
 // After a crash, the state on disk is ahead of the stored commit index. The only other member can acknowledge nothing
 // until it has that state.
 func TestRestartedLeaderSendsItsStateWithoutANewCommit(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		stored := map[string]*paddedOnDisk{}
 		c := rafttest.NewCluster(t, 3, func(dir string) *paddedOnDisk {
@@ -168,6 +169,7 @@ func TestRestartedLeaderSendsItsStateWithoutANewCommit(t *testing.T) {
 // The writes take three quarters of the member's link. So one snapshot and the log after it are enough.
 func TestLaggingMemberNeedsOneSnapshot(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const size, interval = 48 * kib, time.Second / 16
 		var link narrowLink
@@ -269,6 +271,7 @@ func TestBurstOnSlowFollowerIsSentOnce(t *testing.T) {
 // A snapshot that does not fit must not keep the disk full for the other groups of the host.
 func TestSnapshotThatDoesNotFitIsGivenUp(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var log logText
 		var link narrowLink

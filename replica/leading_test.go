@@ -27,6 +27,7 @@ func isClosed(c <-chan struct{}) bool {
 // Each leader reads the counter, thinks, and adds one. The result shows whether another command came between.
 func TestLeadersDecideOneAtATime(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for name, derive := range map[string]func(context.Context) context.Context{
 		"the context itself":          func(ctx context.Context) context.Context { return ctx },
 		"a context that does not end": context.WithoutCancel,

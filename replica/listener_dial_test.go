@@ -42,6 +42,7 @@ func tlsForNames(t *testing.T, names ...string) *tls.Config {
 }
 
 func TestDialTakesAnyAddress(t *testing.T) {
+	t.Parallel()
 	odd := map[uint64]string{1: "unix:///run/a b.sock", 2: "größe:0", 3: "::"}
 	names := map[uint64]string{1: "alpha", 2: "beta", 3: "mesh://gamma"}
 	for _, tt := range []struct {

@@ -135,6 +135,7 @@ func inBackground(f func() error) <-chan error {
 }
 
 func TestMachineIsRestoredAlone(t *testing.T) {
+	t.Parallel()
 	for name, tt := range map[string]struct {
 		call  func(*testing.T, *tapeMember) error
 		fails string
@@ -170,6 +171,7 @@ func (w stalledWriter) Write(b []byte) (int, error) { <-w; return len(b), nil }
 
 func TestBackupThatStallsGivesWayToARestore(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for name, tt := range map[string]struct {
 		locks bool
 		via   uint64
@@ -196,6 +198,7 @@ func TestBackupThatStallsGivesWayToARestore(t *testing.T) {
 }
 
 func TestBackupGivesWayToASnapshotFromTheLeader(t *testing.T) {
+	t.Parallel()
 	runInBubble(t, "", func(t *testing.T) {
 		c := tapeOptions{}.cluster(t, 3)
 		leader := c.Member(c.Leader())

@@ -173,6 +173,7 @@ func spoilSnapshots(t *testing.T, n *rafttest.Network, id, group uint64) {
 
 func TestMendAfterEachKindOfDamage(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	foundBy := func(finder string, call func(*rotCluster) error) func(*rotCluster) {
 		return func(c *rotCluster) {
 			c.write(1, 1)
@@ -385,6 +386,7 @@ func TestMendingLeaderGivesWayIfItCannotHelp(t *testing.T) {
 
 // Each operation on the marks fails in turn.
 func TestMendOutlastsAShortage(t *testing.T) {
+	t.Parallel()
 	for at := range int64(6) {
 		runInBubble(t, fmt.Sprint(at), func(t *testing.T) {
 			c := newRotCluster(t, 3)
@@ -409,6 +411,7 @@ func TestMendOutlastsAShortage(t *testing.T) {
 
 func TestMendThatFailsPausesAndLimitsTheLog(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newRotCluster(t, 3, func(cfg *replica.Config) { cfg.SnapshotBytes = 1 << 30 })
 		bad := c.machines[3]

@@ -99,6 +99,7 @@ func TestMoveThatWasForgottenIsNamedOnce(t *testing.T) {
 
 // The address in the Config of member 2 leads nowhere, but the one in the log works.
 func TestMoveInAGreetingDisturbsNoConnection(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var s silence
 		s.at("private")
@@ -139,6 +140,7 @@ func copyFiles(t *testing.T, from, to raftlog.FS, source, target string, names .
 
 func TestMoveIsNotAdvisedToARunningCopy(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for name, address := range map[string]string{"with another address": "member-9", "with the same Config": "member-3"} {
 		runInBubble(t, name, func(t *testing.T) {
 			var log logText

@@ -168,6 +168,7 @@ func TestNonVoterIsRecovered(t *testing.T) {
 }
 
 func TestNonVoterLetsItsGroupRestAndCompact(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"host down", "stopped", "never started", "host never started"} {
 		runInBubble(t, name, func(t *testing.T) {
 			h := newHosts(t, 3, rests, smallSnapshots)

@@ -81,6 +81,7 @@ func (c *cluster) requireRefused(id uint64, reason string) {
 }
 
 func TestOlderCopyOfADirectoryEnds(t *testing.T) {
+	t.Parallel()
 	quiesce := func(cfg *replica.Config) { cfg.Quiesce = true }
 	for _, test := range []struct {
 		name           string
@@ -148,6 +149,7 @@ func TestOlderCopyEndsAlthoughItHasCaughtUp(t *testing.T) {
 
 // The copy knows no other member, and the others have nothing to send.
 func TestOlderCopyOfALoneFounderEndsAlthoughTheOthersRest(t *testing.T) {
+	t.Parallel()
 	for name, leader := range map[string]uint64{"it has led": 1, "it has followed": 2} {
 		runInBubble(t, name, func(t *testing.T) {
 			c := newCluster(t, 1, func(cfg *replica.Config) { cfg.Quiesce = true })
@@ -169,6 +171,7 @@ func TestOlderCopyOfALoneFounderEndsAlthoughTheOthersRest(t *testing.T) {
 }
 
 func TestOlderCopyIsReplacedOrRecovered(t *testing.T) {
+	t.Parallel()
 	runInBubble(t, "the newer directory is put back", func(t *testing.T) {
 		c, revert := withImage(t, 3)
 		c.stop(3)
@@ -369,6 +372,7 @@ func TestTwoOlderLogsBothEnd(t *testing.T) {
 
 func TestCopyOfAClusterEndsNoOriginal(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newPeers(t, 3)
 		staging := lists(c.Address(4), c.Address(5), c.Address(6))
@@ -396,6 +400,7 @@ func TestCopyOfAClusterEndsNoOriginal(t *testing.T) {
 // A cluster has moved to new servers. Its former servers then run a copy of it.
 func TestCopyAtFormerAddressesEndsNoOriginal(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for name, busier := range map[string]uint64{"the original is ahead": 4, "the copy is ahead": 1} {
 		runInBubble(t, name, func(t *testing.T) {
 			c := newPeers(t, 3)

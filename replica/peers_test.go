@@ -104,6 +104,7 @@ func lists(addresses ...string) func(*replica.Config) {
 }
 
 func TestPeersLoseTheirDisksInTurn(t *testing.T) {
+	t.Parallel()
 	for name, configure := range map[string]func(*replica.Config){
 		"plain":     func(*replica.Config) {},
 		"resting":   func(cfg *replica.Config) { cfg.Quiesce = true },
@@ -146,6 +147,7 @@ func TestPeersMayLoseTheNextDiskOnceAMemberAnswers(t *testing.T) {
 }
 
 func TestPeersFollowNewAddresses(t *testing.T) {
+	t.Parallel()
 	for name, addresses := range map[string][]string{
 		"one moves": {"member-1", "member-2", "new-3"}, "all move": {"new-1", "new-2", "new-3"}, "two swap": {"member-2", "member-1", "member-3"},
 	} {
@@ -189,6 +191,7 @@ func TestPeersKeepTheirIDsInRestarts(t *testing.T) {
 
 func TestPeersLoseTwoDisksAtOnce(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	runInBubble(t, "of five", func(t *testing.T) {
 		c := newPeers(t, 5)
 		leader := c.Leader()
@@ -370,6 +373,7 @@ func TestPeersReplaceNoMemberThatAnswers(t *testing.T) {
 }
 
 func TestPeersAndIDsShareADirectory(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := &peers{t: t, Cluster: rafttest.NewCluster(t, 3, newCounters, func(cfg *replica.Config) { cfg.Tick = tick })}
 		c.whole(1, 2, 3)
@@ -416,6 +420,7 @@ func TestPeersWithPersistentMachines(t *testing.T) {
 }
 
 func TestPeersOnRealSockets(t *testing.T) {
+	t.Parallel()
 	list, dir, secret := []string{ports.Reserve(t), ports.Reserve(t), ports.Reserve(t)}, t.TempDir(), newTLS(t)
 	members := make([]*counterMember, len(list))
 	start := func(i int) {

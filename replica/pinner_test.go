@@ -106,6 +106,7 @@ func (c *pinCluster) fallBehind() {
 
 // The next entries may need the room of the file. Once they have filled the disk, no Sync could free it.
 func TestPinnerShedsARestoredFileBeforeTheNextEntry(t *testing.T) {
+	t.Parallel()
 	for name, restore := range map[string]func(*testing.T, *pinCluster){
 		"catching up": func(_ *testing.T, c *pinCluster) {
 			c.fallBehind()

@@ -19,6 +19,7 @@ import (
 
 // No command is lost while the members are restarted in turn. Each member gets some of the commands.
 func TestRestart(t *testing.T) {
+	t.Parallel()
 	for _, interval := range []int64{0, 400} { // 400: a snapshot every few commands
 		runInBubble(t, fmt.Sprint(interval), func(t *testing.T) {
 			c := newCluster(t, 3, func(cfg *replica.Config) { cfg.SnapshotBytes = interval })
@@ -79,6 +80,7 @@ func TestCommandPanicStopsMember(t *testing.T) {
 }
 
 func TestCommandSizeLimit(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		ctx := within(t, time.Minute)

@@ -111,6 +111,7 @@ func TestRestoreEndsOnAnyLink(t *testing.T) {
 
 func TestRestoreThatCannotEndReleasesTheCommands(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for name, tt := range map[string]struct {
 		links   *links
 		givesUp bool

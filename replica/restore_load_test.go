@@ -30,6 +30,7 @@ func fillSlots(t *testing.T, m *counterMember) (stop func()) {
 
 func TestRestoreEndsWhileCommandsTakeAllSlots(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for name, on := range map[string]uint64{"on the leader": 1, "on a follower": 2} {
 		runInBubble(t, name, func(t *testing.T) {
 			c := (&links{rate: 1e6}).begin(t)
@@ -52,6 +53,7 @@ func TestRestoreEndsWhileCommandsTakeAllSlots(t *testing.T) {
 
 func TestSnapshotRateDoesNotSlowARestore(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(cfg *replica.Config) { cfg.SnapshotRate = 1 << 20 })
 		c.add(1, 1)

@@ -95,6 +95,7 @@ func TestRestoreFitsIntoTheStatedRoom(t *testing.T) {
 // The disk of the leader has room for the pieces, but not for the file that they make.
 func TestOthersGoOnIfTheLeaderCannotStoreARestoredState(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := clusterWithRoom(t, 1, 62<<20)
 		require.NoError(t, c.Member(2).Restore(within(t, time.Minute), bytes.NewReader(make([]byte, 32<<20)), &ballast{}))

@@ -25,6 +25,7 @@ func (h *hosts) renew(id uint64) {
 }
 
 func TestReturnAgainAndAgainLosesNothing(t *testing.T) {
+	t.Parallel()
 	for seed, snapshotBytes := range []int64{0, 1 << 10} {
 		runInBubble(t, fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(uint64(seed), 0))
@@ -130,6 +131,7 @@ func TestReturnAfterARecovery(t *testing.T) {
 
 // Members of the former cluster still run, and know other stays and removals.
 func TestReturnBesideAFormerCluster(t *testing.T) {
+	t.Parallel()
 	for name, steps := range map[string]string{
 		"a former survivor expels nobody": "2-1 n1 2+1 r1 n2 n3 1+2 1+3 r2 n3 2+3",
 		"a spare begins no old stay":      "1~2 1-3 n3 1~3 1-3 n3 r1 1+3",

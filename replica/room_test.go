@@ -76,6 +76,7 @@ func largeAdd(i int) Add { return Add{Key: fmt.Sprint(i, strings.Repeat("x", 10_
 // that they have already accepted must wait for room.
 func TestDiskFullDuringManyWrites(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c, free := clusterOnFullDisk(t, 64, 1, 2, 3)
 		ctx := within(t, time.Minute)
@@ -111,6 +112,7 @@ func TestDiskFullDuringManyWrites(t *testing.T) {
 
 // One of three disks is full. Leadership moves to another member, and the cluster accepts commands.
 func TestDiskFullOnOneHost(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c, free := clusterOnFullDisk(t, 32, 1)
 		ctx := within(t, time.Minute)

@@ -19,6 +19,7 @@ import (
 
 // After each change, the voters are 1, 2 and 3. Then all lose their power, and only 2 and 3 come back.
 func TestChangeSurvivesTheLossOfTheLeader(t *testing.T) {
+	t.Parallel()
 	removeOn := func(id uint64, options ...replica.ChangeOption) func(context.Context, *cluster) error {
 		return func(ctx context.Context, c *cluster) error { return c.Member(id).Remove(ctx, 4, options...) }
 	}
@@ -120,6 +121,7 @@ func TestRepeatedAddOfASettledMemberWritesNothing(t *testing.T) {
 }
 
 func TestRepeatedAddWaitsForNoRestore(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := (&links{rate: 400e3}).begin(t)
 		restored := make(chan error)
@@ -232,6 +234,7 @@ func (s slowCounters) Apply(a Add) int {
 }
 
 func TestChangesReturnUnderOverload(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := rafttest.NewCluster(t, 5, func(string) slowCounters { return slowCounters{Counters{}} })
 		require.NoError(t, c.Member(1).Lead(t.Context(), 1))

@@ -60,6 +60,7 @@ func TestSlowMachinesDelayNoOtherGroup(t *testing.T) {
 }
 
 func TestLeaderWithStalledMachineHandsOver(t *testing.T) {
+	t.Parallel()
 	for name, quiesce := range map[string]bool{"awake": false, "resting": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -99,6 +100,7 @@ func TestLeaderWithStalledMachineHandsOver(t *testing.T) {
 }
 
 func TestLeaderStaysIfAllMachinesAreSlow(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := rafttest.NewCluster(t, 3, func(string) *padded { return &padded{apply: func() { time.Sleep(8 * time.Second) }} })
 		leader := c.Member(c.Leader())

@@ -61,6 +61,7 @@ func writeAtAnyLeader(t *testing.T, c *rafttest.Cluster[*hookedOnDisk, []byte, u
 // Snapshot copies a database, which takes ten seconds on any member. The writes take a quarter of the link.
 func TestMemberCatchesUpIfSnapshotIsSlow(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var log logText
 		var link narrowLink
@@ -83,6 +84,7 @@ func TestMemberCatchesUpIfSnapshotIsSlow(t *testing.T) {
 }
 
 func TestLeaderWhoseSyncHangsIsNoticed(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		block, _ := holdUp(t)
 		var log logText
@@ -108,6 +110,7 @@ func TestLeaderWhoseSyncHangsIsNoticed(t *testing.T) {
 }
 
 func TestStalledGroupsDoNotStopSnapshotsOfOthers(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		block, _ := holdUp(t)
 		var log logText
@@ -127,6 +130,7 @@ func TestStalledGroupsDoNotStopSnapshotsOfOthers(t *testing.T) {
 
 func TestRestingFollowerWarnsOfItsStalledMachine(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		block, _ := holdUp(t)
 		var log logText
@@ -182,6 +186,7 @@ func TestBurstInManyGroupsIsSentOnce(t *testing.T) {
 // The disk of member 3 is full, which the leader knows. Its link and its disk are fast.
 func TestFullFollowerIsNotCalledSlow(t *testing.T) {
 	race.Skip(t) // it copies hundreds of megabytes
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var log logText
 		c := rafttest.NewCluster(t, 3, func(string) *padded { return &padded{} }, log.collectsWarnings)

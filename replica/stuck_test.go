@@ -104,6 +104,7 @@ func (c *troubledCluster) needSnapshot() {
 
 func TestOperatorCallsGiveUp(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for _, tt := range []struct {
 		name  string
 		fault func(*troubledCluster)
@@ -172,6 +173,7 @@ func TestOperatorCallsGiveUp(t *testing.T) {
 }
 
 func TestOperatorCallsWaitForWhatPasses(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		name     string
 		fault    func(*troubledCluster)

@@ -68,6 +68,7 @@ func TestPositionsAreTheSameOnAllMembers(t *testing.T) {
 }
 
 func TestSubmitKeepsItsOrder(t *testing.T) {
+	t.Parallel()
 	const commands, faults = 30_000, 30
 	for name, fault := range map[string]func(t *testing.T, c *journals, round int){
 		"handovers": func(t *testing.T, c *journals, round int) {
@@ -139,6 +140,7 @@ func TestSubmitLeavesNoGapWhenItsContextEnds(t *testing.T) {
 
 func TestSubmitWaitsForRoom(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for name, tt := range map[string]struct{ size, fit int }{
 		"8192 calls are under way":         {size: 1, fit: 8192},
 		"32 MiB of commands are under way": {size: 4 << 20, fit: 8},

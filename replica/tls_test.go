@@ -168,6 +168,7 @@ func TestTLSCallbacksGetTheAcceptedConnection(t *testing.T) {
 
 // Open connections outlast their certificates. So the connections decide whether a member may stop, and no date does.
 func TestStopWithExpiredCertificates(t *testing.T) {
+	t.Parallel()
 	for name, tt := range map[string]struct {
 		age             time.Duration
 		breaks, mayStop bool
@@ -180,7 +181,7 @@ func TestStopWithExpiredCertificates(t *testing.T) {
 			secure := newTLS(t)
 			time.Sleep(tt.age - min(tt.age, 2*time.Minute))
 			var bulk atomic.Value // the last connection from member 2 to member 3
-			c := newCluster(t, 3, func(cfg *replica.Config) {
+			c := newCluster(t, 3, slowTicks, func(cfg *replica.Config) {
 				cfg.TLS, cfg.Plaintext = secure, false
 				wrapsDialed(func(conn net.Conn) net.Conn {
 					if cfg.ID == 2 && strings.HasPrefix(conn.RemoteAddr().String(), "member-3") {

@@ -52,6 +52,7 @@ type replayCase struct {
 
 func TestReadAfterWaitsForTheReplay(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	kill := func(_ *testing.T, c *replayCluster) { c.Kill(1) }
 	killAll := func(_ *testing.T, c *replayCluster) { c.Kill(1); c.Kill(2); c.Kill(3) }
 	leaveTail := func(t *testing.T, c *replayCluster) {
@@ -129,6 +130,7 @@ func (tt replayCase) run(t *testing.T, oldToken bool) {
 // A member that has joined and caught up restarts without a majority.
 func TestReadAfterOnJoinedMember(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for kind, options := range map[string][]replica.ChangeOption{"voter": nil, "non-voter": {replica.NonVoter}} {
 		for _, how := range []string{"stop", "kill", "crash", "snapshot", "later command"} {
 			runInBubble(t, kind+"/"+how, func(t *testing.T) {
@@ -140,7 +142,7 @@ func TestReadAfterOnJoinedMember(t *testing.T) {
 				token := c.Member(1).Seen()
 				c.Start(4)
 				require.NoError(t, c.Member(1).Add(t.Context(), 4, c.Address(4), options...))
-				time.Sleep(time.Minute)
+				time.Sleep(tier.Size(10*time.Second, time.Minute))
 				require.NoError(t, c.Member(4).ReadAfter(within(t, time.Second), token, func(Counters) {}))
 				switch how {
 				case "stop":

@@ -81,6 +81,7 @@ func follow(t *testing.T, m *counterMember, after replica.Token) (n int, _ repli
 }
 
 func TestCommandsGoOnOrNameAGap(t *testing.T) {
+	t.Parallel()
 	for name, tt := range map[string]struct {
 		between func(*cluster)
 		gap     string

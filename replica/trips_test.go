@@ -33,6 +33,7 @@ var tripCases = []struct {
 // Each read follows a command, whose commit notice the leader omits. The pauses let the read arrive
 // before and after the heartbeats that make up for the notice, and while the group rests.
 func TestReadRoundTrips(t *testing.T) {
+	t.Parallel()
 	for _, tt := range tripCases {
 		runInBubble(t, tt.name, func(t *testing.T) {
 			c := newCluster(t, tt.voters, slowLinks, func(cfg *replica.Config) { cfg.Quiesce = tt.quiesce })
@@ -65,6 +66,7 @@ func TestReadRoundTrips(t *testing.T) {
 
 // Each read begins when a follower has answered a command, perhaps before the leader knows of its commit.
 func TestWriteRoundTrips(t *testing.T) {
+	t.Parallel()
 	for _, tt := range tripCases {
 		runInBubble(t, tt.name, func(t *testing.T) {
 			c := newCluster(t, tt.voters, slowLinks, func(cfg *replica.Config) { cfg.Quiesce = tt.quiesce })

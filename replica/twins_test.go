@@ -16,6 +16,7 @@ import (
 // Each test has the programs of one row in docs/develop/settled-cases.md.
 
 func TestTwinsWithASilentLeader(t *testing.T) {
+	t.Parallel()
 	stall := func(c *cluster, lasts time.Duration) (replaced bool) {
 		leader := c.Leader()
 		c.CutOff(leader)
@@ -62,6 +63,7 @@ func TestTwinsWithASilentLeader(t *testing.T) {
 // Only a handover would show whether the links of the others carry more.
 func TestTwinsWithALoadedLink(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for name, hits := range map[string]func(from, to uint64) bool{
 		"the leader's own load": func(_, _ uint64) bool { return true },
 		"one narrow link":       linksOfFirst,

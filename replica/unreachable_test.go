@@ -56,6 +56,7 @@ func lastError(m *counterMember, of uint64) string {
 // one warning, both while the cluster is founded and after a restart.
 func TestUnreachableMemberIsExplained(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	type mistake = func(t *testing.T, cfg *replica.Config)
 	certificate := func(change func(*x509.Certificate)) mistake {
 		return func(t *testing.T, cfg *replica.Config) { cfg.TLS = issue(t, cfg.TLS, change) }
@@ -154,6 +155,7 @@ func TestUnreachableHostIsLoggedOnceForAllGroups(t *testing.T) {
 // Each dial takes as long as with name servers that are down.
 func TestDialMayTakeLong(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for name, tt := range map[string]struct{ delay, tick time.Duration }{
 		"one name server":  {5020 * time.Millisecond, tick},
 		"two name servers": {10020 * time.Millisecond, tick},

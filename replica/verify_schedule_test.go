@@ -56,6 +56,7 @@ func (s slowToDigest) Digest() (func(replica.DigestWriter) error, error) {
 
 // A process that dies in a Digest may have died of it. One that shuts down has not.
 func TestInterruptedComparisonIsRepeatedOnlyAfterAShutdown(t *testing.T) {
+	t.Parallel()
 	const every = 10 * time.Second
 	type digesting = rafttest.Cluster[slowToDigest, Add, int]
 	for name, tt := range map[string]struct {

@@ -87,6 +87,7 @@ func TestVerifyNamesMembersWhoseBytesDiffer(t *testing.T) {
 
 func TestVerifyKeepsAMemberThatDiffersFromLeading(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	begin := func(t *testing.T) *cluster {
 		c := newCluster(t, 3, func(cfg *replica.Config) {
 			if cfg.SnapshotBytes = 1000; cfg.ID == 1 {
@@ -209,6 +210,7 @@ func TestVerifyFailsIfAMemberCannotReadItsState(t *testing.T) {
 }
 
 func TestVerifyWaitsForSlowCopiesUnderCommands(t *testing.T) {
+	t.Parallel()
 	for name, first := range map[string]int{"all are slow": 1, "one is slow": 3} {
 		runInBubble(t, name, func(t *testing.T) {
 			c := newAiling(t, first, ailing{copying: 8 * time.Second})
@@ -266,6 +268,7 @@ func TestVerifyEveryNoticesAndForgets(t *testing.T) {
 }
 
 func TestVerifyEveryKeepsItsSchedule(t *testing.T) {
+	t.Parallel()
 	const every = time.Minute
 	for name, disturb := range map[string]func(c *cluster, round uint64){
 		"undisturbed": func(*cluster, uint64) {},
@@ -289,7 +292,7 @@ func TestVerifyEveryKeepsItsSchedule(t *testing.T) {
 		},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
-			c := newCluster(t, 3, func(cfg *replica.Config) { cfg.VerifyEvery = every })
+			c := newCluster(t, 3, slowTicks, func(cfg *replica.Config) { cfg.VerifyEvery = every })
 			time.Sleep(5 * time.Second)
 			for before := time.Now(); c.Member(3).Metrics().UncomparedSince.Before(before); {
 				time.Sleep(10 * tick)
@@ -314,6 +317,7 @@ func TestVerifyEveryKeepsItsSchedule(t *testing.T) {
 }
 
 func TestVerifyUnderCommandsAndRestarts(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(cfg *replica.Config) { cfg.SnapshotBytes, cfg.VerifyEvery = 2000, 3*tick })
 		for round := range 60 {
@@ -378,6 +382,7 @@ func (g heldUp) Snapshot() (func(io.Writer) error, error) {
 
 // The snapshot writer of member 3 hangs. The remedy is to replace that member.
 func TestHungDigestHoldsUpNoOtherMember(t *testing.T) {
+	t.Parallel()
 	for name, call := range map[string]func(*testing.T, *rafttest.Cluster[heldUp, Add, int]) error{
 		"Verify": func(t *testing.T, c *rafttest.Cluster[heldUp, Add, int]) error {
 			return c.Member(1).Verify(within(t, 2*time.Minute))
@@ -491,12 +496,13 @@ func (n notingDigests) Digest() (func(replica.DigestWriter) error, error) {
 
 func TestVerifyEverySpreadsTheGroups(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for _, tt := range []struct {
 		shift int
 		stop  time.Duration
 	}{{0, 0}, {32, 0}, {0, 3 * time.Minute}} {
 		runInBubble(t, fmt.Sprintf("ids<<%d, stop of %v", tt.shift, tt.stop), func(t *testing.T) {
-			h := newHosts(t, 1, func(cfg *replica.Config) { cfg.VerifyEvery = 2 * time.Minute })
+			h := newHosts(t, 1, slowTicks, func(cfg *replica.Config) { cfg.VerifyEvery = 2 * time.Minute })
 			var mu sync.Mutex
 			now, most := 0, 0
 			count := func(by int) { mu.Lock(); defer mu.Unlock(); now += by; most = max(most, now) }

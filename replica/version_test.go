@@ -13,6 +13,7 @@ import (
 func version(n uint64) func(*replica.Config) { return func(cfg *replica.Config) { cfg.Version = n } }
 
 func TestVersionIsTheLowestOfAllMembers(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, version(1))
 		expect := func(want uint64, ids ...uint64) {

@@ -106,6 +106,7 @@ func TestRequests(t *testing.T) {
 }
 
 func TestDemoSuggestsARequestThatWorks(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	cmd := processes.Command(t, c.flags(0)...)
 	cmd.Stderr = nil
@@ -137,6 +138,7 @@ func (c *cluster) run(cmd *exec.Cmd) (kill func()) {
 }
 
 func TestWipedMemberEndsOnlyItself(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	c.Start(0)
 	for id := 1; id <= 3; id++ {
@@ -204,6 +206,7 @@ func (h *history) call(c *cluster, id int, key string, writes bool) (answered bo
 }
 
 func TestHistoryIsLinearizableThroughKills(t *testing.T) {
+	t.Parallel()
 	c, h := newCluster(t), &history{calls: map[string][]porcupine.Operation{}}
 	c.Start(1, 2, 3)
 	c.insist("PUT", 1, "keys/first", "1")

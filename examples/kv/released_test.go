@@ -67,6 +67,7 @@ func TestUpgradeOneByOne(t *testing.T) {
 
 // This test uses only flags and HTTP. raftfsm/internal/samples/kv.go has the history of the directory.
 func TestReleasedDirectoryOpens(t *testing.T) {
+	t.Parallel()
 	released.Each(t, "0.8", func(t *testing.T, r released.Release) {
 		archive, err := zip.OpenReader(released.Sample(t, r.Commit+".zip"))
 		require.NoError(t, err)

@@ -17,6 +17,7 @@ import (
 
 func TestAdviceOnStallIsGivenOnce(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for _, test := range []struct {
 		name, route string
 		stalled     int

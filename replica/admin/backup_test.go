@@ -121,6 +121,7 @@ func (s slowReader) Read(b []byte) (int, error) {
 }
 
 func TestLongCallsAndBrokenBackups(t *testing.T) {
+	t.Parallel()
 	for _, http2 := range []bool{false, true} {
 		t.Run(fmt.Sprint("http2=", http2), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

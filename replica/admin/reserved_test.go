@@ -23,6 +23,7 @@ func (c client) reserveStop() {
 // Member 1 leads. One of the members 1 and 2 reserves a stop, and the other asks for the change.
 func TestReservedStopCountsInChanges(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	type run struct {
 		cluster
 		*replica.Member[*sum, int, int]
@@ -142,6 +143,7 @@ func TestReservedStopCountsInAllGroups(t *testing.T) {
 }
 
 func TestStopAndRemovalNeverBothSucceed(t *testing.T) {
+	t.Parallel()
 	for _, stops := range []uint64{1, 2} {
 		for lead := -100 * time.Millisecond; lead <= 500*time.Millisecond; lead += 50 * time.Millisecond {
 			t.Run(fmt.Sprintf("stops=%d,lead=%v", stops, lead), func(t *testing.T) {
@@ -163,6 +165,7 @@ func TestStopAndRemovalNeverBothSucceed(t *testing.T) {
 
 func TestReservedStopSurvivesFaults(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for name, f := range map[string]func(cluster){
 		"stop":    func(c cluster) { _ = c.Stop(2) },
 		"kill":    func(c cluster) { c.Kill(2) },

@@ -17,6 +17,7 @@ import (
 
 func TestRecoveredMemberAndItsFormerClusterAreBothCritical(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for name, test := range map[string]struct {
 		meanwhile func(c cluster) // while member 1 is down
 		former    []uint64

@@ -90,6 +90,7 @@ func TestOKToStopWaits(t *testing.T) {
 
 func TestHostMustStayForOneGroup(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const groups = 300 // more than are surveyed together
 		network := rafttest.NewNetwork(t, 3)
