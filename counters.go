@@ -62,13 +62,17 @@ func (r *raft) exportCounters() Counters {
 		StorageReadBytes: r.log.readBytes,
 	}
 	for i, n := range r.counters.dropped {
-		if n == 0 {
-			continue
-		}
-		if c.DroppedProposals == nil {
-			c.DroppedProposals = map[DropReason]uint64{}
-		}
-		c.DroppedProposals[DropNoLeader+DropReason(i)] = n
+		c.addDropped(DropNoLeader+DropReason(i), n)
 	}
 	return c
+}
+
+func (c *Counters) addDropped(reason DropReason, n uint64) {
+	if n == 0 {
+		return
+	}
+	if c.DroppedProposals == nil {
+		c.DroppedProposals = map[DropReason]uint64{}
+	}
+	c.DroppedProposals[reason] += n
 }

@@ -1,11 +1,13 @@
 package protocoltests
 
 import (
+	"context"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
@@ -68,5 +70,26 @@ func TestNodeCountsProposalInTermZero(t *testing.T) {
 		node, _ := onlyVoter(t)
 		require.ErrorIs(t, node.ProposeIn(t.Context(), 0, nil), raft.ErrProposalDropped)
 		require.EqualValues(t, 1, node.Status().Counters.DroppedProposals[raft.DropOtherTerm])
+	})
+}
+
+func TestNodeRefusesTermZeroAtOnceWhileItIsBusy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const calls = 5000 // more than a node can queue
+		resume := make(chan struct{})
+		node, err := raft.RestartNode(&raft.Config{ID: 1, Storage: storageOf(t, nil, []uint64{1}), Yield: func() { <-resume }})
+		require.NoError(t, err)
+		defer node.Stop()
+		node.ReportUnreachable(2)
+		synctest.Wait()
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		for range calls {
+			assert.ErrorIs(t, node.ProposeIn(ctx, 0, nil), raft.ErrProposalDropped)
+		}
+		close(resume)
+		require.NoError(t, ctx.Err(), "a call has waited")
+		require.EqualValues(t, calls, node.Status().Counters.DroppedProposals[raft.DropOtherTerm])
 	})
 }
