@@ -101,6 +101,7 @@ func TestPebbleWithExtraFaults(t *testing.T) {
 }
 
 func TestPebbleLosesEntriesWithoutItsMark(t *testing.T) {
+	defer program.EmptyPools()
 	withoutMark := func(s rafttest.Server) (Database, error) {
 		_ = s.FS.Remove(filepath.Join(s.Dir, markName)) // the first start has none
 		return pebbleOnFS(s)
