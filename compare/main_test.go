@@ -95,7 +95,7 @@ func TestRunWritesTablesAndFiles(t *testing.T) {
 
 func TestInvalidFlags(t *testing.T) {
 	for args, says := range map[string]string{
-		"-only Core":                       "the kinds of work are durable, restart",
+		"-only Core":                       "the kinds of work are stack, coldlog, core, node, reads, idle, repair, encoding, durable, restart, groups, overload, store",
 		"-rounds 0":                        "at least one",
 		"-scale 0":                         "positive",
 		"-scale NaN":                       "positive",
