@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 
@@ -35,6 +36,16 @@ func unpackReleased(t *testing.T, commit string) (dir string) {
 	dir = t.TempDir()
 	require.NoError(t, os.CopyFS(dir, archive))
 	return dir
+}
+
+// eachReleaseAtOnce is released.Each for tests that mostly wait for elections, in real time.
+// t.Parallel would run only one for each processor.
+func eachReleaseAtOnce(t *testing.T, since string, test func(*testing.T, released.Release)) {
+	var running sync.WaitGroup
+	for _, r := range released.Since(since) {
+		running.Go(func() { t.Run(r.Version, func(t *testing.T) { test(t, r) }) })
+	}
+	running.Wait()
 }
 
 // storedConfigs configures the members a, b and c of a cluster in the directories of these names below dir.
@@ -78,7 +89,7 @@ func openStored(t *testing.T, dir string, peers bool) (members []*counterMember)
 func TestFormatOfReleasedClustersOpens(t *testing.T) {
 	tier.LongWithRace(t)
 	t.Parallel()
-	released.Each(t, "0.3", testReleasedClusters)
+	eachReleaseAtOnce(t, "0.3", testReleasedClusters)
 }
 
 func testReleasedClusters(t *testing.T, r released.Release) {
@@ -110,7 +121,7 @@ func testReleasedClusters(t *testing.T, r released.Release) {
 func TestFormatOfReleasedTokensStaysValid(t *testing.T) {
 	tier.LongWithRace(t)
 	t.Parallel()
-	released.Each(t, "0.5", testReleasedTokens)
+	eachReleaseAtOnce(t, "0.5", testReleasedTokens)
 }
 
 func testReleasedTokens(t *testing.T, r released.Release) {
@@ -138,7 +149,7 @@ func testReleasedTokens(t *testing.T, r released.Release) {
 func TestFormatOfReleasedHostsLetsGroupsReturn(t *testing.T) {
 	tier.LongWithRace(t)
 	t.Parallel()
-	released.Each(t, "0.5", testReleasedHosts)
+	eachReleaseAtOnce(t, "0.5", testReleasedHosts)
 }
 
 func testReleasedHosts(t *testing.T, r released.Release) {
@@ -184,7 +195,7 @@ func TestFormatOfReleasedBackupIsRestored(t *testing.T) {
 func TestFormatOfReleasedDamageIsMended(t *testing.T) {
 	tier.LongWithRace(t)
 	t.Parallel()
-	released.Each(t, "0.6", func(t *testing.T, r released.Release) {
+	eachReleaseAtOnce(t, "0.6", func(t *testing.T, r released.Release) {
 		m := openStored(t, filepath.Join(unpackReleased(t, r.Commit), "damaged"), false)[2]
 		var visits int
 		require.NoError(t, m.Read(within(t, time.Minute), func(c Counters) { visits = c["visits"] }))
