@@ -19,8 +19,8 @@ import (
 var handlers = map[string]load{
 	"the client's deadline":     {Deadline: 2 * time.Second},
 	"only the request":          {Deadline: workload.NoDeadline, Cancel: 2 * time.Second},
-	"the README":                {Deadline: 10 * time.Second, Cancel: 2 * time.Second},
-	"the README, hasty clients": {Deadline: 10 * time.Second, Cancel: 500 * ms},
+	"the manual":                {Deadline: 10 * time.Second, Cancel: 2 * time.Second},
+	"the manual, hasty clients": {Deadline: 10 * time.Second, Cancel: 500 * ms},
 }
 
 // forHandlers runs a test for each handler, with Do and with Submit. The machines manage 50 commands a second.
@@ -92,7 +92,7 @@ func TestNoCallerStarvesTheOthers(t *testing.T) {
 		"on the same member":   {servers{}, callers{}},
 		"in a hurry":           {servers{Called: []uint64{2}, Commit: times{Mean: 20 * ms}}, callers{Read: true, Load: load{Deadline: 300 * ms}}},
 		"on a slower member":   {servers{Called: []uint64{2}, Slower: [3]int{1: 30}}, callers{}},
-		"clients that hang up": {servers{Called: []uint64{2, 3}}, callers{Load: handlers["the README, hasty clients"]}},
+		"clients that hang up": {servers{Called: []uint64{2, 3}}, callers{Load: handlers["the manual, hasty clients"]}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			test.users.Cost, test.users.Rate, test.users.Lasts = cost, 10, 10*s
