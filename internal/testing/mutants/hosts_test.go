@@ -3,6 +3,7 @@ package mutants_test
 import (
 	"os"
 	"os/exec"
+	"path"
 	"regexp"
 	"testing"
 
@@ -19,7 +20,6 @@ func TestFaultsCatchMutantsOfHosts(t *testing.T) {
 	}
 	chosen, err := regexp.Compile(os.Getenv("RAFTTEST_MUTANTS"))
 	require.NoError(t, err)
-	caught := regexp.MustCompile(`seed \d+ fails .*|(?m)^panic: .*`)
 	for _, m := range mutants.OfHosts() {
 		if !chosen.MatchString(m.Name) {
 			continue
@@ -27,8 +27,14 @@ func TestFaultsCatchMutantsOfHosts(t *testing.T) {
 		t.Run(m.Name, func(t *testing.T) {
 			overlay, err := mutants.Overlay(root, m, t.TempDir())
 			require.NoError(t, err)
+			test, dir := "TestFaults", "rafttest/internal/clusterfaults"
+			caught := regexp.MustCompile(`seed \d+ fails .*|(?m)^panic: .*`)
+			if m.Test != "" {
+				test, dir = m.Test, path.Dir(m.File)
+				caught = regexp.MustCompile("--- FAIL: " + m.Test)
+			}
 			cmd := exec.CommandContext(t.Context(), "go", "test", "-overlay="+overlay, "-vet=off", "-count=1", "-failfast",
-				"-timeout=0", "-run=^TestFaults$", "./rafttest/internal/clusterfaults")
+				"-timeout=0", "-run=^"+test+"$", "./"+dir)
 			cmd.Dir = root
 			out, _ := cmd.CombinedOutput() // the output says more than the exit status
 			require.True(t, caught.Match(out), "%s survives, or was not built:\n%s", m.Number, out)

@@ -3,7 +3,7 @@ package mutants
 import "slices"
 
 // OfHosts returns the mutants that break what a real host does with connections, snapshot
-// files and its disk. The test in rafttest/internal/clusterfaults must find them:
+// files and its disk. The test in rafttest/internal/clusterfaults must find those that name no Test:
 //
 //	.ci/long mutants-host
 //
@@ -52,7 +52,8 @@ var tableHost = []Mutant{
 	},
 	{
 		Number: "F8", Name: "snapshot-checksum-ignored", File: "internal/replica/snapshot/file.go",
-		Change: "The checksums of a snapshot are not compared. Damage in a transfer reaches the machine.",
+		Change: "The checksums of a snapshot are not compared. Damage to its file reaches the machine.",
+		Test:   "TestSnapshotFileDamageIsDetected", // in a transfer, the connection's checksums find the damage first
 		Old:    "s.crc != crc {",
 		New:    "s.crc != crc && false {",
 	},
