@@ -62,6 +62,7 @@ var tableHost = []Mutant{
 		Change: "The receiver of a snapshot waits for ever on a silent connection.",
 		Old:    "conn.SetDeadline(time.Now().Add(wire.SilenceTimeout)); err != nil {\n			return got, err",
 		New:    "conn.SetDeadline(time.Time{}); err != nil {\n			return got, err",
+		Also:   []Replacement{{"internal/replica/transport/dialer.go", "secured = patient{secured}", ""}},
 	},
 	{
 		Number: "F10", Name: "uninstalled-snapshot-used", File: "internal/replica/snapshot/dir.go",
