@@ -11,10 +11,10 @@ var tableInvariants = []Mutant{
 	},
 	{
 		Number: "511b", Name: "change-before-its-commit-is-stored", File: "internal/replica/engine/group_process.go",
-		Change:   "A new member applies its first changes of the members, although a crash can make it forget their commit.",
+		Change:   "A non-voter applies changes of the members, although a crash can make it forget their commit.",
 		Expected: rules(Invariants),
 		Old:      `g.commitAfter(waitsFor(rd),`,
-		New:      `g.commitAfter(waitsFor(rd)*oneIf(g.applying.index > 0),`,
+		New:      `g.commitAfter(waitsFor(rd)*oneIf(g.votes()),`,
 	},
 	{
 		Number: "511c", Name: "votes-before-the-write", File: "internal/replica/engine/writes.go",
