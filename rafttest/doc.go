@@ -35,8 +35,8 @@
 //		return v
 //	}
 //
-// The simulator has its own storage, loop and transport. It repeats proposals, but filters duplicate
-// commands before your state machine. So a passing run does not show that your program handles them.
+// The simulator has its own storage, loop and transport. It filters duplicate commands before
+// your state machine. So a passing run does not show that your program handles them.
 //
 // Options.NewStateMachine creates your state machine. Options.Workload says what clients do with it,
 // and which responses are correct. Without a Workload, clients send commands such as "ka0=7" and
