@@ -102,9 +102,9 @@ var mutants = []struct{ rule, file, right, wrong, pkg, test string }{
 	{"a schema is readable", "internal/driver/hold.go", "err = h.requireReadableSchema()", "", ".", "JudgeCalls"},
 	{"a backup is judged by its structure", "internal/schema/check.go", "if sealed {", "if false {", ".", "JudgeCalls"},
 
-	{"a piece names its predecessor", "internal/history/object.go", "(o.From.Index <= p.Index || o.From.Version == p.Version)", "true", ".", "Archive"},
+	{"a piece names its predecessor", "internal/history/object.go", "(o.From.Index <= p.Index || o.From.Version == p.Version)", "true", ".", "ArchiveNamesTheMoment"},
 	{"an object knows its name", "internal/history/format.go", "h.Name != o.Name()", "false", "./internal/history", "Sample"},
-	{"a hole is no moment", "internal/history/line.go", "if next < 0 {\n\t\treturn plan{}", "if next < 0 {\n\t\treturn p", ".", "Archive"},
+	{"a hole is no moment", "internal/history/line.go", "if next < 0 {\n\t\treturn plan{}", "if next < 0 {\n\t\treturn p", ".", "ArchiveRecordsAHole"},
 	{"overlapping changes count once", "internal/history/extract.go", "r.Index <= after", "false", ".", "ArchiveTakesOverlaps"},
 	{"expiry trusts no single clock", "archive/expiry.go", "at-b.at-2*longest >= u.Keep", "at >= b.at", ".", "ArchiveExpires"},
 	{"expiry needs a sound base", "archive/expiry.go", "u.store, nil); err != nil", "u.store, nil); false", ".", "ArchiveKeeps"},
