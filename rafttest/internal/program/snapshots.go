@@ -78,8 +78,29 @@ func (r *run) installSnapshot() {
 	r.cutOff(s)
 	r.resetConnections(s)
 	r.operate(r.leader())
-	if !r.outrun(s) {
+	receiver := s.process.Load()
+	if !r.serveFromSnapshot(s) {
 		return
+	}
+	// The first snapshot of a run may be followed by a power failure: see mayProbe. The restart repairs a wrong state.
+	if s.process.Load() != receiver {
+		s = r.follower()
+		r.cutOff(s)
+		r.resetConnections(s)
+		if !r.serveFromSnapshot(s) {
+			return
+		}
+	}
+
+	first := s.status().First
+	r.writeUntil(60, func() bool { return s.status().First > first })
+	s.crash(r.anyCrash())
+}
+
+// serveFromSnapshot lets a member that is cut off catch up by a snapshot, and audits it. It returns false if none is needed.
+func (r *run) serveFromSnapshot(s *server) bool {
+	if !r.outrun(s) {
+		return false
 	}
 	switch sends := onEvent(watch.SendsSnapshot); r.rand.IntN(3) {
 	case 0:
@@ -95,10 +116,7 @@ func (r *run) installSnapshot() {
 	r.endFaults()
 	r.requireRecovery()
 	r.audit()
-
-	first := s.status().First
-	r.writeUntil(60, func() bool { return s.status().First > first })
-	s.crash(r.anyCrash())
+	return true
 }
 
 // compactWhileLagging lets a member apply many entries in a Ready whose commit index is further ahead. If it takes

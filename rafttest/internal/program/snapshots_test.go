@@ -34,7 +34,6 @@ func TestProgramSendsSnapshotsIfCompactionIsDelayed(t *testing.T) {
 			}
 		})
 		t.Run(quirk+", and ignores Ready.Snapshot", func(t *testing.T) {
-			tier.Long(t)
 			requireFound(t, withFixedMembers(callerWith(nil, quirk, "ignores Ready.Snapshot")), rule.ApplyInOrder)
 		})
 	}
