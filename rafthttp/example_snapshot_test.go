@@ -129,7 +129,11 @@ func (m *fileMember) run() error {
 			if !ok {
 				return m.node.Err()
 			}
-			if err := m.handle(rd); err != nil {
+			err := m.handle(rd)
+			if errors.Is(err, raft.ErrStopped) { // the node has stopped in the middle of this Ready
+				return m.node.Err()
+			}
+			if err != nil {
 				return err
 			}
 			m.node.Advance()
