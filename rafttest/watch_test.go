@@ -247,7 +247,8 @@ func restartCases() []watchCase {
 		}},
 		{"a lost commit of a change", "KeepAcknowledged: .*Commit 2", restartWith(func(hs *raftpb.HardState) { hs.Commit = 2 })},
 		{"a lost commit of commands", correct, restartWith(func(hs *raftpb.HardState) { hs.Commit = 3 })},
-		{"a commit beyond the log", "WriteOrder: .*commit index 9", restartWith(func(hs *raftpb.HardState) { hs.Commit = 9 })},
+		{"a commit beyond the log", `WriteOrder: .*commit index 9.*: were all snapshots and entries saved\?`,
+			restartWith(func(hs *raftpb.HardState) { hs.Commit = 9 })},
 		{"a state machine beyond the commit", "WriteOrder: member 2 starts with Applied 6", func(c *rawCluster) {
 			c.propose(1, 2)
 			c.members[2].editHardState(func(hs *raftpb.HardState) { hs.Commit = 4 })

@@ -73,6 +73,31 @@ func TestWaitsForAcceptDoNotAddUpToAnOutage(t *testing.T) {
 	require.Greater(t, result.Crashes, 3)
 }
 
+// Once a run has waited for an open listener, Accept fails during each slow Close, which must still run to its end.
+func TestSlowCloseMayFollowAnOpenListener(t *testing.T) {
+	var leftOpen, slowCloseEnded atomic.Bool
+	result := program.Run(t, idle(func(s program.Server) func() {
+		var closing atomic.Bool
+		var accepting sync.WaitGroup
+		accepting.Go(func() {
+			_, err := s.Listener.Accept()
+			assert.ErrorIs(t, err, net.ErrClosed)
+			assert.True(t, closing.Load(), "Accept has failed before Close")
+		})
+		return func() {
+			closing.Store(true)
+			if leftOpen.Swap(true) {
+				time.Sleep(30 * time.Second)
+				assert.NoError(t, s.Listener.Close())
+				slowCloseEnded.Store(true)
+			}
+			accepting.Wait()
+		}
+	}))
+	require.Nil(t, result.Failure)
+	require.True(t, slowCloseEnded.Load())
+}
+
 func TestCrashEndsAnAcceptInStart(t *testing.T) {
 	var failed atomic.Bool
 	result := program.Run(t, idle(func(s program.Server) func() {
