@@ -80,3 +80,22 @@ func TestDeposedLeaderLeavesFewWritesUnanswered(t *testing.T) {
 	assert.GreaterOrEqual(t, unanswered.Load(), int64(5))
 	assert.Less(t, unanswered.Load(), int64(12))
 }
+
+// The check of a user's model may have to try each order of the writes that overlap.
+func TestFewWritesOverlapWhileAMemberLags(t *testing.T) {
+	cfg := callerWith(nil)
+	cfg.Only = "compactWhileLagging quiet"
+	var running atomic.Int64
+	start := cfg.Start
+	cfg.Start = func(s program.Server) (program.Process, error) {
+		p, err := start(s)
+		do := p.Do
+		p.Do = func(ctx context.Context, command []byte) ([]byte, error) {
+			defer running.Add(-1)
+			assert.LessOrEqual(t, running.Add(1), int64(5))
+			return do(ctx, command)
+		}
+		return p, err
+	}
+	assert.Nil(t, program.Run(t, cfg).Failure)
+}

@@ -121,11 +121,21 @@ func (r *run) serveFromSnapshot(s *server) bool {
 
 // compactWhileLagging lets a member apply many entries in a Ready whose commit index is further ahead. If it takes
 // a snapshot then, it must restart from that one.
-//
-// The member stores the entries, and goes down before it learns that they are committed. The next leader does not
-// know that it has them, so its first commit index for this member comes with newer entries.
 func (r *run) compactWhileLagging() {
-	const entries = 10 // each further concurrent write can double the time of the linearizability check
+	if r.defaultWorkload {
+		r.lagBy(10) // each further concurrent write can double the time of the linearizability check
+		return
+	}
+	// A user's model may have another state for each order of the concurrent writes.
+	r.lagBy(5)
+	r.endFaults()
+	r.pause(1) // the member restarts; the writes of requireRecovery might let it take its snapshot now
+	r.lagBy(5)
+}
+
+// lagBy lets a member store some entries, and go down before it learns that they are committed. The next leader does
+// not know that it has them, so its first commit index for this member comes with newer entries.
+func (r *run) lagBy(entries int) {
 	r.stopClients()
 	s, old := r.follower(), r.leader()
 	if !r.habits.watched || !r.canSpare(s) {
@@ -133,7 +143,7 @@ func (r *run) compactWhileLagging() {
 	}
 	before := s.status()
 	hasAll := trigger(func(m moment) bool {
-		return m.event.Kind == watch.AcksEntries && s.status().Last >= before.Last+entries
+		return m.event.Kind == watch.AcksEntries && s.status().Last >= before.Last+uint64(entries)
 	})
 	r.traps.set(hasAll.on(s), func(m moment) {
 		s.off.Store(true)
