@@ -48,3 +48,19 @@ func (e *DamageError) Error() string {
 func (e *DamageError) Is(target error) bool {
 	return target == ErrDamaged || target == raft.ErrDataLoss
 }
+
+// appliedError is the error of Group.SetApplied.
+type appliedError struct {
+	group, applied, first, last uint64
+	cause                       error
+}
+
+func (e *appliedError) Error() string {
+	return fmt.Sprintf("raftlog: group %d: the applied index %d is outside the log's range [%d, %d]: %v",
+		e.group, e.applied, e.first, e.last, e.cause)
+}
+
+func (e *appliedError) Unwrap() error { return e.cause }
+
+// AppliedIndex lets rafttest.Program tell this error from one of Storage.Term.
+func (e *appliedError) AppliedIndex() uint64 { return e.applied }

@@ -52,6 +52,9 @@ func (g *Group) ID() uint64 { return g.id }
 // index i. InitialState then returns the configuration after entry i (see SetConfState), and a
 // commit index of at least i. Call SetApplied before raft.NewRawNode, and set Config.Applied to i.
 //
+// After a crash, the group's snapshot may be ahead of the state machine. Then restore the state
+// machine from it first, and pass the snapshot's index.
+//
 // The error is raft.ErrCompacted if entries after i were removed; the state machine then needs a
 // snapshot. The error is raft.ErrUnavailable if the log ends before i, which means that the log has
 // lost entries.
@@ -59,8 +62,7 @@ func (g *Group) SetApplied(i uint64) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if err := g.check(i); err != nil {
-		return fmt.Errorf("raftlog: group %d: the applied index %d is outside the log's range [%d, %d]: %w",
-			g.id, i, g.start.index+1, g.index.last, err)
+		return &appliedError{group: g.id, applied: i, first: g.start.index + 1, last: g.index.last, cause: err}
 	}
 	g.applied = i
 	g.setsConfs.Store(true)

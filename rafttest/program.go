@@ -196,7 +196,7 @@ func (p Program) Check(t *testing.T, n int) {
 func failShortened(t *testing.T, cfg program.Config, f *program.Failure) {
 	t.Helper()
 	if program.CanShrink(cfg, f) {
-		t.Logf("rafttest: seed %d has failed after %d events; looking for a shorter run", cfg.Seed, f.Events())
+		t.Logf("rafttest: seed %d has failed after %d events; looking for a shorter run that breaks %s", cfg.Seed, f.Events(), f.Rule)
 	}
 	cfg, f = program.Shrink(t, cfg, f)
 	only := ""

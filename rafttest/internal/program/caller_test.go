@@ -220,7 +220,10 @@ func (c *caller) restore(snapshot *raftpb.Snapshot) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.applied, c.snapshotAt, c.conf = snapshot.Metadata.Index, snapshot.Metadata.Index, snapshot.Metadata.ConfState
+	c.applied, c.snapshotAt = snapshot.Metadata.Index, snapshot.Metadata.Index
+	if c.conf == nil || !c.has("ignores a received ConfState") {
+		c.conf = snapshot.Metadata.ConfState
+	}
 	if c.node == nil || !c.has("ignores Ready.Snapshot") {
 		c.Fail(json.Unmarshal(snapshot.Data, &c.counts))
 	}

@@ -14,6 +14,9 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/testing/tier"
+	"github.com/raft/raft/raftlog"
+	"github.com/raft/raft/raftlog/memfs"
+	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/program"
 	"github.com/raft/raft/rafttest/internal/rule"
 )
@@ -104,4 +107,21 @@ func TestACompactedLastTermIsNamed(t *testing.T) {
 		require.NotNil(t, f)
 		assert.Len(t, f.Suspects, want, "%v", f)
 	}
+}
+
+func TestAStateBehindItsSnapshotIsNamed(t *testing.T) {
+	disk, err := raftlog.Open("log", raftlog.Options{FS: memfs.New()})
+	require.NoError(t, err)
+	var batch raftlog.Batch
+	received := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: 9, Term: 2}}
+	require.NoError(t, batch.Save(disk.Group(1), received, nil, nil))
+	require.NoError(t, disk.Write(&batch))
+	behind := disk.Group(1).SetApplied(3)
+	require.NoError(t, disk.Close())
+
+	f := program.Run(t, program.Config{Start: func(program.Server) (program.Process, error) {
+		return program.Process{}, behind
+	}}).Failure
+	require.Len(t, f.Suspects, 1)
+	assert.Equal(t, rule.ResumeAtApplied, f.Suspects[0].Rule)
 }

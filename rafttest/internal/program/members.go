@@ -62,18 +62,24 @@ func (r *run) join() {
 
 // returnToNewLeader starts an absent member under a leader of which it has never heard.
 func (r *run) returnToNewLeader(absent, joiner *server) {
+	changed := r.leader().status().Last
 	outran := r.outrun(absent)
 	if !r.elect(joiner) {
 		return
 	}
 	if outran {
-		r.writeUntil(60, func() bool { return joiner.hasOutrun(absent) })
+		r.writeUntil(60, func() bool { return joiner.hasOutrun(absent) && joiner.status().First > changed })
 	}
 	term, knewLeader := joiner.status().Term, absent.knows(joiner)
 	r.endFaults()
 	r.requireRecovery()
 	if status := joiner.status(); status.Leads && status.Term == term && !knewLeader {
 		r.journal.count(func(c *Coverage) { c.NewLeaders++ })
+	}
+	if outran {
+		// The member's next snapshot needs the configuration of the one that it has received.
+		// A further membership change before then would hide an outdated one.
+		r.writeUntilCompaction(absent)
 	}
 }
 

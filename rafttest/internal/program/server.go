@@ -205,7 +205,7 @@ func (p *process) stopped(what string, err error) {
 			f.Fix = "Start has failed before it called Server.Watch, on files whose last changes were cut short. " +
 				"Truncate a torn last write, also one that reads as zeros. Sync each file, and its directory, before anything relies on it."
 		}
-		s.run.fail(f, p.suspectTerm(err)...)
+		s.run.fail(f, p.suspectCompacted(err)...)
 	}
 }
 
@@ -219,10 +219,16 @@ func (p *process) hasTornWrites() bool {
 	return p.isUsed() && (p.ending == powerLost || p.ending == writesTorn || p.failure.Load() != nil)
 }
 
-// suspectTerm explains ErrCompacted from Start. The core returns it if the last index of the log has no term.
-func (p *process) suspectTerm(err error) []rule.Finding {
+// suspectCompacted explains ErrCompacted from Start. The core returns it if the last index of the log has no term,
+// and raftlog's SetApplied if the state machine is behind the log.
+func (p *process) suspectCompacted(err error) []rule.Finding {
 	if p.api.Load() != nil || !errors.Is(err, raft.ErrCompacted) {
 		return nil
+	}
+	var refused interface{ AppliedIndex() uint64 }
+	if errors.As(err, &refused) {
+		return []rule.Finding{rule.ResumeAtApplied.Findingf(
+			"the log is compacted beyond the applied index %d: is the state machine behind the stored snapshot?", refused.AppliedIndex())}
 	}
 	f := rule.ReadBack.Findingf("Start has failed with ErrCompacted: does Storage.Term return that for the index of LastIndex?")
 	f.Fix = "Keep the term of the last compacted entry. Term must return it for FirstIndex-1, also if the log is empty."

@@ -92,9 +92,14 @@ func (r *run) installSnapshot() {
 		}
 	}
 
+	r.writeUntilCompaction(s)
+	s.crash(r.anyCrash())
+}
+
+// writeUntilCompaction gives a member the chance to take a snapshot of its own.
+func (r *run) writeUntilCompaction(s *server) {
 	first := s.status().First
 	r.writeUntil(60, func() bool { return s.status().First > first })
-	s.crash(r.anyCrash())
 }
 
 // serveFromSnapshot lets a member that is cut off catch up by a snapshot, and audits it. It returns false if none is needed.

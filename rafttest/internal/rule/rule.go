@@ -70,7 +70,7 @@ const Manual = "https://github.com/raft/raft/blob/main/docs/core/contra
 // Fixes has the remedy for each rule. It is empty if the remedy depends on the case.
 var Fixes = map[Rule]string{
 	ReadBack:              "Return exactly what was saved. Entries replace the log from their first index on, and a Ready's snapshot replaces all of it.",
-	WriteOrder:            "Write atomically, or in this order: snapshot, entries, HardState, and last the state machine's own data.",
+	WriteOrder:            "Write atomically, or in this order: snapshot, entries, HardState, and last the state machine's own data. Sync each file before you write the next.",
 	KeepAcknowledged:      "Store all fields, and sync each file and its directory before you rely on it, also when you compact.",
 	SyncAtStart:           "When you open the storage, cut off a torn last write. Write again all data whose sync may have failed, because a second sync may skip it. Then sync the files and their directory.",
 	SnapshotMatchesIndex:  "Take a snapshot's data, index, term and ConfState from the same applied entry. A restored snapshot also replaces your ConfState.",
@@ -81,7 +81,7 @@ var Fixes = map[Rule]string{
 	DetectCorruption:      "Give all data in every file a checksum, and check it at each read. Take a bad record for a torn write only if nothing proves that it was synced. Otherwise stop, or refuse to start.",
 
 	SamePeers:        "Bootstrap all initial members with the same peers. Start a member that joins later with RestartNode.",
-	ResumeAtApplied:  "At start, restore the state machine, set Config.Applied to its last index, and let InitialState return the ConfState of that index.",
+	ResumeAtApplied:  "At start, restore the stored snapshot if it is ahead of the state machine. Then set Config.Applied to the last applied index, and let InitialState return the ConfState of that index.",
 	WriteBeforeAck:   "Save a Ready before you acknowledge it. Advance covers all Readys received so far, so a worker must call AckAppend(rd.Mark).",
 	SyncBeforeAck:    "If MustSync is set, write and sync the whole Ready before you acknowledge it, even if it has only a HardState.",
 	AckEveryReady:    "Call Advance after each Ready, or both AckAppend(rd.Mark) and AckApply with the index of the applied entry or snapshot.",
