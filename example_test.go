@@ -74,8 +74,10 @@ func drive(ctx context.Context, node *raft.Node, disk *raft.MemoryStorage, inbox
 					apply(e.Data) // the first entry of a leader is empty
 				} else if cc, err := raftpb.DecodeConfChange(e); err != nil {
 					return err
-				} else if _, err := node.ApplyConfChange(cc); err != nil {
+				} else if _, err := node.ApplyConfChange(cc); errors.Is(err, raft.ErrConfChangeRefused) {
 					log.Printf("change at %d has no effect: %v", e.Index, err)
+				} else if err != nil {
+					return err // the node has stopped: apply nothing after this change
 				}
 			}
 			node.Advance()
@@ -213,7 +215,8 @@ func ExampleRawNode_ProposeConfChange() {
 	c.settle()
 	fmt.Println(raftpb.DescribeConfState(c[4].Status().Config))
 
-	// Two changes at once need a joint configuration, which ends automatically.
+	// Two changes at once need a joint configuration, which ends automatically. A real program first
+	// checks that the learner has caught up, and that a majority of the new voters is alive.
 	check(c[1].ProposeConfChange(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{
 		{Type: raftpb.ConfChangeAddNode, NodeId: 4},
 		{Type: raftpb.ConfChangeRemoveNode, NodeId: 2},
@@ -226,7 +229,7 @@ func ExampleRawNode_ProposeConfChange() {
 }
 
 // Storage and state machine work in parallel, and acknowledge their parts of a Ready separately. So
-// during a slow write, a member can still send heartbeats and apply committed entries.
+// during a slow write, a member can still send heartbeats and apply earlier Readys.
 func ExampleNode_AckAppend() {
 	disk := raft.NewMemoryStorage()
 	node, err := raft.StartNode(&raft.Config{ID: 1, Storage: disk}, []raft.Peer{{ID: 1}})
@@ -235,22 +238,26 @@ func ExampleNode_AckAppend() {
 	var parts sync.WaitGroup
 	parts.Go(func() {
 		defer close(writes)
-		defer close(commits)
 		for rd := range node.Ready() {
 			// There are no rd.Messages to send, because the cluster has only one member.
 			writes <- rd
-			commits <- rd
 		}
 	})
 	parts.Go(func() {
+		defer close(commits)
 		for rd := range writes { // keep this order; several writes may be combined
 			check(disk.Save(rd.Snapshot, rd.Entries, rd.HardState))
 			node.AckAppend(rd.Mark)
+			commits <- rd // only now: a configuration change or a snapshot must wait for this write
 		}
 	})
 	applied := make(chan string, 1)
 	parts.Go(func() {
-		for rd := range commits { // these entries are already durable
+		for rd := range commits {
+			if rd.Snapshot != nil {
+				// A program that takes snapshots restores this one here, and passes its index to AckApply.
+				log.Fatal("this example cannot restore a snapshot")
+			}
 			for _, e := range rd.CommittedEntries {
 				if e.Type != raftpb.EntryNormal {
 					cc, err := raftpb.DecodeConfChange(e)
@@ -364,12 +371,12 @@ func (c cluster) settle() {
 func (c cluster) handleReady(m *member) {
 	rd, err := m.Ready()
 	check(err)
-	check(m.disk.Save(rd.Snapshot, rd.Entries, rd.HardState))
 	for _, msg := range rd.Messages {
 		if to, runs := c[msg.To]; runs {
 			_ = to.Step(msg) // a refused message is like a lost one
 		}
 	}
+	check(m.disk.Save(rd.Snapshot, rd.Entries, rd.HardState))
 	for _, e := range rd.CommittedEntries {
 		if e.Type != raftpb.EntryNormal {
 			cc, err := raftpb.DecodeConfChange(e)

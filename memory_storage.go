@@ -201,7 +201,8 @@ func (s *MemoryStorage) applySnapshot(snap *raftpb.Snapshot) {
 // CreateSnapshot makes a snapshot of the state after entry i. From then on, Snapshot returns it.
 // data is the encoded state, and must not be changed afterwards. To shorten the log, call Compact.
 //
-// cs is the configuration after entry i, as returned by ApplyConfChange. If cs is nil, the
+// cs is the configuration after entry i: that of the last applied snapshot or ApplyConfChange up to
+// there, whichever came later. An older one can cause two leaders. If cs is nil, the
 // configuration of the last snapshot is used. If that is missing too, CreateSnapshot returns an
 // error: a member that starts from a snapshot without a configuration would never campaign. Pass
 // nil only if the configuration has not changed since the last snapshot. CreateSnapshot does not
@@ -226,7 +227,8 @@ func (s *MemoryStorage) CreateSnapshot(i uint64, cs *raftpb.ConfState, data []by
 	}
 	if len(cs.GetVoters()) == 0 {
 		return nil, fmt.Errorf("raft: cannot create a snapshot at index %d: the configuration is missing: no voters were given, "+
-			"and no earlier snapshot names any; pass the ConfState that ApplyConfChange returned last", i)
+			"and no earlier snapshot names any; pass the ConfState as of that index, "+
+			"which is that of the last applied snapshot or ApplyConfChange, whichever came later", i)
 	}
 	s.snapshot = &raftpb.Snapshot{
 		Data:     data,
@@ -240,7 +242,8 @@ func (s *MemoryStorage) CreateSnapshot(i uint64, cs *raftpb.ConfState, data []by
 const maxRoom = 8192
 
 // Compact removes the entries up to index i, which the state machine must have applied. Members
-// that still need them receive the snapshot instead. The term of entry i is kept. The error is
+// that still need them receive the snapshot instead, so do not compact beyond it, unless you make
+// snapshots on demand. Compact does not check that. The term of entry i is kept. The error is
 // ErrCompacted if entry i was already removed, and ErrUnavailable if i lies after LastIndex.
 func (s *MemoryStorage) Compact(i uint64) error {
 	s.mu.Lock()

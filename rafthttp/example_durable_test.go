@@ -24,6 +24,7 @@ import (
 type durableMember struct {
 	disk      *raftlog.Log
 	group     *raftlog.Group
+	batch     raftlog.Batch // the records for the next sync
 	node      *raft.Node
 	transport *rafthttp.Transport
 	words     sync.Map // the state machine: a set of words
@@ -68,7 +69,7 @@ func startNode(group *raftlog.Group, id uint64, members int, logger *slog.Logger
 	if err != nil {
 		return nil, err
 	}
-	// A program that takes snapshots restores its state machine from snap here.
+	// A program that takes snapshots restores its state machine from snap here, and in storeAndApply.
 	cfg := &raft.Config{ID: id, Storage: group, Applied: snap.GetMetadata().GetIndex(), Logger: logger}
 	if stored.GetTerm() > 0 {
 		return raft.RestartNode(cfg) // hands out the committed entries after Applied again
@@ -133,19 +134,26 @@ func (m *durableMember) run(ctx context.Context) error {
 }
 
 func (m *durableMember) storeAndApply(readys []raft.Ready) error {
-	var batch raftlog.Batch
+	mustSync := false
 	for _, rd := range readys {
-		if err := batch.Save(m.group, rd.Snapshot, rd.Entries, rd.HardState); err != nil {
+		if err := m.batch.Save(m.group, rd.Snapshot, rd.Entries, rd.HardState); err != nil {
 			return err
 		}
+		mustSync = mustSync || rd.MustSync
 	}
-	if batch.Size() > 0 {
-		if err := m.disk.Write(&batch); err != nil {
+	if mustSync { // else the records are written with the next ones
+		if err := m.disk.Write(&m.batch); err != nil {
 			return err
 		}
+		m.batch.Reset()
 	}
 	m.node.AckAppend(readys[len(readys)-1].Mark)
 	for _, rd := range readys {
+		if rd.Snapshot != nil {
+			// A program that takes snapshots replaces its state, applied index and ConfState here, and
+			// passes the snapshot's index to AckApply.
+			return errors.New("this example cannot restore a snapshot")
+		}
 		for _, e := range rd.CommittedEntries {
 			if err := m.apply(e); err != nil {
 				return err

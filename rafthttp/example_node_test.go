@@ -89,8 +89,11 @@ func (s *server) apply(e *raftpb.Entry) error {
 	if errors.Is(err, raft.ErrConfChangeRefused) {
 		return nil // a refused change has no effect on any member
 	}
+	if err != nil {
+		return err
+	}
 	s.setMembers(members)
-	return err
+	return nil
 }
 
 // setMembers closes the connections to removed members. When such a member reconnects, it learns

@@ -2,6 +2,7 @@ package rafthttp_test
 
 import (
 	"bytes"
+	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,7 @@ import (
 )
 
 // snapshotDir is a directory with one file for each snapshot. A file's name is the snapshot's index.
+// The files are in the gzip format, for its checksum.
 type snapshotDir string
 
 func (d snapshotDir) path(index uint64) string {
@@ -34,8 +36,9 @@ func (d snapshotDir) write(index uint64, state io.Reader) error {
 		return err
 	}
 	defer os.Remove(f.Name()) // has no effect after the rename
-	_, err = io.Copy(f, state)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+	content := gzip.NewWriter(f)
+	_, err = io.Copy(content, state)
+	if err := errors.Join(err, content.Close(), f.Sync(), f.Close()); err != nil {
 		return err
 	}
 	if err := os.Rename(f.Name(), d.path(index)); err != nil {
@@ -54,6 +57,35 @@ func (d snapshotDir) sync() error {
 	}
 	return errors.Join(dir.Sync(), dir.Close())
 }
+
+// open returns the state in a snapshot. Reading ends with io.EOF only if the checksum is right.
+func (d snapshotDir) open(index uint64) (io.ReadCloser, error) {
+	f, err := os.Open(d.path(index))
+	if err != nil {
+		return nil, err
+	}
+	content, err := gzip.NewReader(f)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("reading %s: %w", f.Name(), err), f.Close())
+	}
+	return snapshotReader{file: f, content: content}, nil
+}
+
+type snapshotReader struct {
+	file    *os.File
+	content *gzip.Reader
+}
+
+// Read ends the process if the file is corrupt. Otherwise a leader would try to send it forever.
+func (r snapshotReader) Read(p []byte) (int, error) {
+	n, err := r.content.Read(p)
+	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, os.ErrClosed) {
+		log.Fatalf("reading %s: %v", r.file.Name(), err)
+	}
+	return n, err
+}
+
+func (r snapshotReader) Close() error { return r.file.Close() }
 
 // ReceiveSnapshot implements rafthttp.SnapshotSink. It leaves the state machine alone, because the
 // core may still ignore this snapshot.
@@ -101,24 +133,30 @@ func startFileMember(id uint64, dir string, peers []raft.Peer) (m *fileMember, e
 }
 
 // send passes the messages of a Ready to the transport, and adds its file to each MsgSnap.
-func (m *fileMember) send(msgs []*raftpb.Message) {
+func (m *fileMember) send(msgs []*raftpb.Message) error {
 	for i, msg := range msgs {
 		if msg.Type != raftpb.MsgSnap {
 			m.transport.Send(msgs[i : i+1])
 			continue
 		}
-		file, err := os.Open(m.snapshots.path(msg.Snapshot.Metadata.Index))
-		if err != nil {
+		file, err := m.snapshots.open(msg.Snapshot.Metadata.Index)
+		if errors.Is(err, os.ErrNotExist) { // a real member may have deleted it for a newer one
 			log.Printf("cannot send a snapshot to member %d: %v", msg.To, err)
 			m.node.ReportSnapshot(msg.To, raft.SnapshotFailure) // the leader tries again
 			continue
 		}
+		if err != nil {
+			return err
+		}
 		m.transport.SendSnapshot(msg, file, -1) // closes the file, and reports the outcome
 	}
+	return nil
 }
 
 // run is the loop of a member. It ends when the node stops. To stay short, it writes and restores
-// snapshots itself. With a large state, another goroutine must do that, so that ticks go on.
+// snapshots itself. With a large state, let one other goroutine save and apply all Readys, in order,
+// so that ticks go on. It must call AckAppend and AckApply, and never Advance, which would also
+// acknowledge a snapshot that is not loaded yet.
 func (m *fileMember) run() error {
 	ticks := time.Tick(10 * time.Millisecond)
 	for {
@@ -142,7 +180,9 @@ func (m *fileMember) run() error {
 }
 
 func (m *fileMember) handle(rd raft.Ready) error {
-	m.send(rd.Messages)
+	if err := m.send(rd.Messages); err != nil {
+		return err
+	}
 	if err := m.disk.Save(rd.Snapshot, rd.Entries, rd.HardState); err != nil {
 		return err
 	}
@@ -155,6 +195,7 @@ func (m *fileMember) handle(rd raft.Ready) error {
 		if err := m.apply(e); err != nil {
 			return err
 		}
+		m.applied = e.Index
 	}
 	if m.applied >= m.snapshotIndex+3 { // a real member waits for thousands of entries
 		return m.takeSnapshot()
@@ -163,7 +204,6 @@ func (m *fileMember) handle(rd raft.Ready) error {
 }
 
 func (m *fileMember) apply(e *raftpb.Entry) error {
-	m.applied = e.Index
 	if e.Type == raftpb.EntryNormal {
 		m.state = append(m.state, e.Data...)
 		return nil
@@ -176,8 +216,11 @@ func (m *fileMember) apply(e *raftpb.Entry) error {
 	if errors.Is(err, raft.ErrConfChangeRefused) {
 		return nil // a refused change has no effect on any member
 	}
+	if err != nil {
+		return err
+	}
 	m.conf = conf
-	return err
+	return nil
 }
 
 // takeSnapshot writes the file first, so that the log never refers to a missing one.
@@ -192,17 +235,26 @@ func (m *fileMember) takeSnapshot() error {
 	return m.disk.Compact(m.applied)
 }
 
-// restore loads the file that ReceiveSnapshot has stored.
+// restore loads the file that ReceiveSnapshot has stored. A member with its log on disk also calls
+// it before a restart, for the stored snapshot.
 func (m *fileMember) restore(meta *raftpb.SnapshotMetadata) error {
-	state, err := os.ReadFile(m.snapshots.path(meta.Index))
+	file, err := m.snapshots.open(meta.Index)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	state, err := io.ReadAll(file)
 	if err != nil {
 		return err
 	}
 	m.state = state
-	m.conf = meta.ConfState
+	m.conf = meta.ConfState // or the next snapshot would get outdated voters
 	m.applied = meta.Index
 	m.snapshotIndex = meta.Index
-	m.restored <- fmt.Sprintf("snapshot %d, with %d bytes", meta.Index, len(state))
+	select {
+	case m.restored <- fmt.Sprintf("snapshot %d, with %d bytes", meta.Index, len(state)):
+	default:
+	}
 	return nil
 }
 

@@ -38,7 +38,7 @@ func run(dir, command string) {
 	group := disk.Group(1)
 	snap, err := lastSnapshot(group)
 	check(err)
-	// A program that takes snapshots restores its state machine from snap here.
+	// A program that takes snapshots restores its state machine from snap here, and in work.
 	node, err := raft.NewRawNode(&raft.Config{ID: 1, Storage: group, Applied: snap.GetMetadata().GetIndex(), Logger: logger})
 	check(err)
 	if last, err := group.LastIndex(); err == nil && last == 0 { // the first start
@@ -81,6 +81,10 @@ func work(node *raft.RawNode, disk *raftlog.Log, group *raftlog.Group, batch *ra
 		if rd.MustSync { // else the records are written with the next ones
 			check(disk.Write(batch))
 			batch.Reset()
+		}
+		if rd.Snapshot != nil {
+			// A program that takes snapshots replaces its state, applied index and ConfState here.
+			log.Fatal("this example cannot restore a snapshot")
 		}
 		for _, e := range rd.CommittedEntries {
 			if e.Type != raftpb.EntryNormal {
