@@ -11,6 +11,9 @@ import (
 // leads instead, the error matches ErrTransferFailed. A follower does not learn when the leader
 // gives up the transfer. So on a follower, the call waits until another member leads or ctx is
 // done. After ErrStopped, target may still become the leader.
+//
+// Do not call it from the loop that ticks or handles Readys: it waits for messages that this loop
+// must send.
 func (n *Node) TransferLeadership(ctx context.Context, target uint64) error {
 	w := &transferWaiter{target: target, result: make(chan error, 1)}
 	err := n.call(ctx, func(rn *RawNode) error {

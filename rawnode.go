@@ -64,7 +64,8 @@ func (rn *RawNode) TickN(n int) { rn.raft.tickN(n) }
 // Skip is for applications that run many Raft groups, and stop calling Tick on the idle ones. It
 // advances the member's clock by the omitted ticks, but does not advance the election and heartbeat
 // timers. Call Skip before these methods:
-//   - ReadIndex, because a lease (Config.LeaseReads) may have expired during those ticks.
+//   - ReadIndex and Step, because a lease (Config.LeaseReads) may have expired during those ticks,
+//     and a message may bring another member's read.
 //   - TransferLeader, or those ticks would later count against the transfer's time limit.
 func (rn *RawNode) Skip(ticks int) { rn.raft.skip(max(0, ticks)) }
 
@@ -175,7 +176,7 @@ func (rn *RawNode) Step(m *raftpb.Message) error {
 // HasReady reports whether Ready would return any work, or an error.
 func (rn *RawNode) HasReady() bool { return rn.raft.hasReady() }
 
-// Ready returns the work since the last call. Store, send and apply it, then call Advance. Or work
+// Ready returns the work since the last call. Send, store and apply it, then call Advance. Or work
 // in parallel: call Ready again at once, and use AckAppend and AckApply. An error is fatal.
 func (rn *RawNode) Ready() (rd Ready, err error) {
 	if err = rn.raft.nextReady(&rd); err == nil {

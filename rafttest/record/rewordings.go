@@ -19,6 +19,8 @@ func reworded(present, former string) rewording {
 // rewordings lists the errors of RawNode whose text was different in some release. Digests include the
 // texts of errors, and a recording need not name its release. So a replay accepts each of these texts.
 var rewordings = []rewording{
+	// up to 0.10
+	reworded(`store the ConfState as of that index, .*`, "store the ConfState of the snapshot, or the one that ApplyConfChange returned last"),
 	// 0.9
 	reworded(`: (\d+ is a voter and a learner)`, ": member $1 at the same time"),
 	reworded(`: (\d+ is a next learner and not an outgoing voter)`, ": LearnersNext must be a subset of VotersOutgoing, but member $1"),
