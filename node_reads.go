@@ -23,7 +23,7 @@ func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
 	case <-ctx.Done():
 		w.abandoned.Store(true)
 		return 0, fmt.Errorf("raft: ReadIndex did not complete: %s: %w", n.readsWaitFor(), ctx.Err())
-	case <-n.done:
+	case <-n.exiting:
 		return 0, n.stopped()
 	}
 }
@@ -151,7 +151,7 @@ func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
 	case <-ctx.Done():
 		w.abandoned.Store(true)
 		return fmt.Errorf("raft: waiting until entry %d is applied: %w", index, ctx.Err())
-	case <-n.done:
+	case <-n.exiting:
 		return n.stopped()
 	}
 }

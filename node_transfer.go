@@ -35,7 +35,7 @@ func (n *Node) TransferLeadership(ctx context.Context, target uint64) error {
 	case <-ctx.Done():
 		w.abandoned.Store(true)
 		return fmt.Errorf("raft: leadership transfer to member %d has not completed: %s: %w", target, n.transferWaitsFor(), ctx.Err())
-	case <-n.done:
+	case <-n.exiting:
 		return n.stopped()
 	}
 }

@@ -93,3 +93,44 @@ func TestNodeRefusesTermZeroAtOnceWhileItIsBusy(t *testing.T) {
 		require.EqualValues(t, calls, node.Status().Counters.DroppedProposals[raft.DropOtherTerm])
 	})
 }
+
+func TestNodeThatHasStoppedAnswersDuringFetch(t *testing.T) {
+	for name, tt := range map[string]struct {
+		stop func(*raft.Node)
+		want error
+	}{
+		"Stop": {(*raft.Node).Stop, nil},
+		"a fatal error": {func(n *raft.Node) {
+			_ = n.Step(context.Background(), &raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, To: 1, Term: 3, Epoch: 1, Commit: 99})
+		}, raft.ErrDataLoss},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				node, reading := slowReplay(t, true, nil)
+				waiting := make(chan error)
+				go func() { waiting <- node.WaitApplied(t.Context(), 13) }()
+				go func() {
+					_, err := node.ReadIndex(t.Context())
+					waiting <- err
+				}()
+				synctest.Wait()
+				go tt.stop(node)
+
+				require.ErrorIs(t, <-waiting, raft.ErrStopped)
+				require.ErrorIs(t, <-waiting, raft.ErrStopped)
+				require.ErrorIs(t, node.Err(), tt.want)
+				require.ErrorIs(t, node.Propose(t.Context(), nil), raft.ErrStopped)
+				require.ErrorIs(t, node.TransferLeadership(t.Context(), 2), raft.ErrStopped)
+				require.EqualValues(t, 3, node.Status().Term)
+				node.Advance()
+				require.True(t, reading.Load(), "a call has waited for the read")
+
+				select {
+				case <-node.Done():
+				case <-node.Ready():
+				}
+				require.False(t, reading.Load(), "the caller may close its storage now")
+			})
+		})
+	}
+}
