@@ -5,7 +5,7 @@ package raft
 // the outputs, it raises the format version of recordings, and keeps the earlier behaviour behind a
 // field of formerRules.
 //
-// Only the replay of a recording of format 1 or 2 sets these fields. On any other member they are
+// Only the replay of a recording of an older format sets these fields. On any other member they are
 // all false, so a reader of the protocol can skip each branch that tests raft.former.
 
 // formerRules lists how earlier versions behaved differently.
@@ -18,8 +18,23 @@ type formerRules struct {
 	resendProbes bool
 	// awaitIncarnation makes answers to heartbeats wait for the write of a new incarnation.
 	awaitIncarnation bool
+
+	// trustTail skips checkTail.
+	trustTail bool
+	// rereadSizes keeps no entrySizes, so a leader reads uncommitted entries to count their bytes.
+	rereadSizes bool
+	// ignoreHangingReads turns the rules of fetch_hangs.go off.
+	ignoreHangingReads bool
 }
 
-func (r hooks) UseFormerRules() {
-	r.former = formerRules{ignoreSlowDisks: true, resendProbes: true, awaitIncarnation: true}
+// rulesOfFormat returns the rules of the versions that wrote recordings of this format.
+func rulesOfFormat(format int) formerRules {
+	return formerRules{
+		ignoreSlowDisks:    format < 3,
+		resendProbes:       format < 3,
+		awaitIncarnation:   format < 3,
+		trustTail:          format < 4,
+		rereadSizes:        format < 4,
+		ignoreHangingReads: format < 4,
+	}
 }

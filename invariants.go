@@ -131,7 +131,10 @@ func (r *raft) uncommittedIsTheSum() (string, bool) {
 	if r.state != StateLeader {
 		return rule, true
 	}
-	sum, err := r.uncommittedBytes()
+	var sum uint64
+	err := r.log.scan(r.log.committed+1, r.log.last()+1, r.cfg.MaxSizePerMsg, func(ents []*raftpb.Entry) {
+		sum += payloadBytes(ents)
+	})
 	return rule, err == nil && sum == r.leader.uncommitted
 }
 

@@ -92,6 +92,10 @@ func (r *raft) tickLeader() {
 		if r.checkQuorum() && !r.holdsQuorum() {
 			return
 		}
+		r.checkFetches()
+		if r.state != StateLeader {
+			return
+		}
 	}
 	if r.leader.heartbeat >= r.cfg.HeartbeatTick {
 		r.leader.heartbeat = 0

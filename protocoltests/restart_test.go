@@ -463,3 +463,52 @@ func TestRestartCatchUpIsStoredWithEntries(t *testing.T) {
 	require.NotNil(t, l.hard)
 	assert.Equal(t, uint64(20), l.hard.CatchUp)
 }
+
+// Entry 2 has term 3, and is committed.
+func TestRestartIgnoresATailOfALowerTerm(t *testing.T) {
+	for _, tt := range []struct {
+		name      string
+		tail      []uint64
+		compacted uint64
+		ignored   bool
+	}{
+		{"after a snapshot", []uint64{2, 2}, 2, true},
+		{"after a committed entry", []uint64{2, 2}, 1, true},
+		{"it ends with a higher term", []uint64{2, 4}, 2, true},
+		{"a real tail of the same term", []uint64{3, 3}, 2, false},
+		{"a real tail of a higher term", []uint64{4, 4}, 2, false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			var logged errorLog
+			l := startMember(t, stored{log: append([]uint64{1, 3}, tt.tail...), compacted: tt.compacted, commit: 2, config: logged.config})
+			require.Equal(t, tt.ignored, l.Status().LastIndex == 2)
+			require.Equal(t, tt.ignored, logged.count("lower term") == 1)
+
+			l.receive(&raftpb.Message{Type: raftpb.MsgVote, From: 2, Term: 5, LogTerm: 2, Index: 9})
+			require.Equal(t, raft.None, l.Status().Vote, "that log lacks a committed entry")
+
+			l.become(raft.StateLeader).ackAppends(l.Status().LastIndex, 2)
+			require.EqualValues(t, 6, l.applied[len(l.applied)-1].Term)
+			for _, e := range l.applied {
+				require.NotEqualValues(t, 2, e.Term)
+			}
+			require.IsNonDecreasing(t, l.terms(), "the next write replaces the tail")
+		})
+	}
+}
+
+func TestRestartRefusesACommittedTailOfALowerTerm(t *testing.T) {
+	var logged errorLog
+	cfg := &raft.Config{ID: 1}
+	logged.config(cfg)
+	disk := raft.NewMemoryStorage()
+	require.NoError(t, disk.Save(snapshotOf(3, 8), entries(9, 2, 2), &raftpb.HardState{Term: 3, Commit: 9}))
+	cfg.Storage = disk
+	_, err := raft.NewRawNode(cfg)
+	require.ErrorIs(t, err, raft.ErrDataLoss)
+	require.Equal(t, 1, logged.count("lower term"))
+
+	disk.SetHardState(&raftpb.HardState{Term: 2, Commit: 9})
+	_, err = raft.NewRawNode(cfg)
+	require.NoError(t, err, "no member stores such a state: a program has made it up")
+}

@@ -7,6 +7,10 @@ import "github.com/raft/raft/raftpb"
 // Of returns the hooks of a *raft.RawNode, without allocating. Package raft sets it.
 var Of func(node any) Hooks
 
+// NewForReplay is like raft.NewRawNode, but the node behaves as the versions did that wrote
+// recordings of this format. Package raft sets it.
+var NewForReplay func(config any, format int) (node any, err error)
+
 // Hooks are further methods of a raft.RawNode.
 type Hooks interface {
 	// SetApplyLimit changes Config.MaxCommittedSizePerReady.
@@ -40,7 +44,4 @@ type Hooks interface {
 	// PermitAll lets a leader send a follower permits for its whole log, as if that follower had
 	// proposed the last entry.
 	PermitAll(follower uint64)
-	// UseFormerRules makes a new node behave as the versions did that wrote recordings of formats 1
-	// and 2.
-	UseFormerRules()
 }

@@ -78,8 +78,8 @@ var heldOutReplication = []Mutant{
 		Number: "H30", Name: "uncommitted-size-leaks", File: "replication.go",
 		Change:   "Committed entries still count as uncommitted. When the limit is reached, every proposal is refused.",
 		Expected: rules(Liveness),
-		Old:      `r.leader.uncommitted -= payloadBytes(ents)`,
-		New:      `_ = payloadBytes(ents)`,
+		Old:      `r.leader.uncommitted -= bytes`,
+		New:      `_ = bytes`,
 	},
 	{
 		Number: "H60", Name: "any-answer-confirms-the-round", File: "replication.go", Model: "read-rounds",

@@ -1,0 +1,186 @@
+package protocoltests
+
+import (
+	"math"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/raftpb"
+)
+
+// These times are election timeouts.
+const (
+	hangLimit = 64
+	never     = math.MaxInt32 / 100
+)
+
+func backgroundFetch(c *raft.Config) { c.BackgroundFetch = true }
+
+// readTime returns how many election timeouts a read of this member takes.
+type readTime func(member uint64, f raft.Fetch) int
+
+func hangsOn(ids ...uint64) readTime {
+	return func(member uint64, _ raft.Fetch) int {
+		if slices.Contains(ids, member) {
+			return never
+		}
+		return 0
+	}
+}
+
+func allTake(timeouts int) readTime { return func(uint64, raft.Fetch) int { return timeouts } }
+
+// writeWhileFetching proposes a command in each election timeout, and performs the members' fetches.
+func (c *cluster) writeWhileFetching(timeouts int, takes readTime) {
+	endsAt := map[int][]func(){}
+	for now := range 10 * timeouts {
+		if lead := c.leader(); lead != nil && now%10 == 0 {
+			_ = lead.Propose([]byte("x")) // a transfer drops it
+		}
+		c.tick(1)
+		for _, id := range c.ids {
+			m := c.members[id]
+			for _, f := range m.TakeFetches() {
+				end := now + 10*takes(id, f)
+				endsAt[end] = append(endsAt[end], func() { require.NoError(c.t, m.Fetched(f.Do(m.storage))) })
+			}
+		}
+		for _, finish := range endsAt[now] {
+			finish()
+		}
+	}
+}
+
+// Member 1 leads five voters, of which 4 and 5 lag.
+func TestFetchThatHangsEndsTheLeadership(t *testing.T) {
+	for _, tt := range []struct {
+		name      string
+		config    []func(*raft.Config)
+		compacted bool
+		restarted []uint64
+		down      []uint64
+		takes     readTime
+		within    int
+		handovers uint64
+		silent    bool
+	}{
+		{name: "the others commit", takes: hangsOn(1), within: 70, handovers: 1},
+		{name: "commits wait", down: []uint64{2}, takes: hangsOn(1), within: 70, handovers: 1},
+		{name: "without check-quorum", config: []func(*raft.Config){noCheckQuorum}, takes: hangsOn(1), within: 70, handovers: 1},
+		{name: "the successor cannot read either", takes: hangsOn(1, 2), within: 140, handovers: 2},
+		{name: "the successor refuses", restarted: []uint64{2}, takes: hangsOn(1, 2), within: 140, handovers: 1},
+		{name: "commits wait for a snapshot", compacted: true, down: []uint64{2}, takes: hangsOn(1), within: 70, handovers: 1},
+		{name: "reads for another follower end", within: 70, handovers: 1,
+			config: []func(*raft.Config){func(c *raft.Config) { c.MaxSizePerMsg, c.MaxInflightMsgs = 1, 1 }},
+			takes: func(member uint64, f raft.Fetch) int {
+				if member == 1 && f.For == 5 {
+					return 30
+				}
+				return hangsOn(1)(member, f)
+			}},
+
+		{name: "slow reads", down: []uint64{2}, takes: allTake(hangLimit - 2), within: 140, silent: true},
+		{name: "a long snapshot export", compacted: true, within: 160, takes: func(_ uint64, f raft.Fetch) int {
+			if f.Hi == 0 {
+				return 150
+			}
+			return 0
+		}},
+		{name: "no other member can lead", down: []uint64{2, 3}, takes: allTake(100), within: 210},
+		{name: "all disks are slower than the limit", down: []uint64{2}, takes: allTake(100), within: 440, handovers: 2},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			var logged errorLog
+			c := newCluster(t, 5, append(tt.config, backgroundFetch, logged.config)...)
+			c.elect(1)
+			c.isolate(4, 5)
+			c.writeWhileFetching(5, allTake(0))
+			before := c.leader().Status()
+			for id := uint64(1); id <= 3 && tt.compacted; id++ {
+				c.members[id].compact()
+			}
+			for _, id := range tt.restarted {
+				c.restart(id)
+			}
+			c.isolate(tt.down...)
+			c.writeWhileFetching(tt.within, tt.takes)
+
+			assert.Greater(t, c.members[4].index, before.LastIndex)
+			assert.Greater(t, c.members[5].index, before.LastIndex)
+			assert.Equal(t, before.Term+tt.handovers, c.leader().Status().Term)
+			assert.Equal(t, tt.silent, logged.count("Storage hangs, or is very slow") == 0)
+		})
+	}
+}
+
+func TestFetchThatHangsForADeadFollowerKeepsTheLeader(t *testing.T) {
+	l, _ := startFetching(t, 0, nil)
+	for range 2 * hangLimit {
+		l.ticks(10)
+		l.ackHeartbeats(2)
+		require.Equal(t, raft.None, l.Status().LeadTransferee)
+	}
+	l.ackHeartbeats(3)
+	l.ticks(10)
+	require.EqualValues(t, 2, l.Status().LeadTransferee, "the follower is back")
+}
+
+// Member 1 has restarted with uncommitted entries, so they are only on its disk.
+func TestFetchOfUncommittedEntriesHangs(t *testing.T) {
+	for name, others := range map[string][]uint64{
+		"the followers need them":    {1},
+		"the leader must apply them": {1, 1, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := clusterOf(t, map[uint64][]uint64{1: {1, 1, 1}, 2: others, 3: others}, 1, backgroundFetch)
+			c.elect(1)
+			c.writeWhileFetching(hangLimit+6, hangsOn(1))
+			require.NotEqualValues(t, 1, c.leader().id)
+			require.NotEmpty(t, c.leader().log)
+		})
+	}
+}
+
+// The member checks its count against the entries after each step: see CheckInvariants.
+func TestFetchLeaderCountsALongTailWithoutReading(t *testing.T) {
+	receive := func(l *testMember, term, after uint64, size int) {
+		ents := entries(after+1, terms(term, 10, term+1)...)
+		for i, e := range ents {
+			e.Data = make([]byte, size+i)
+		}
+		l.receive(&raftpb.Message{Type: raftpb.MsgApp, From: 2, Term: term, Index: after, LogTerm: min(after, 1), Entries: ents, Commit: 1})
+	}
+	for name, meanwhile := range map[string]func(*testMember){
+		"it was received":             func(*testMember) {},
+		"it has grown":                func(l *testMember) { receive(l, 1, 10, 1<<20) },
+		"large entries replaced some": func(l *testMember) { receive(l, 2, 4, 1<<20) },
+		"small entries replaced some": func(l *testMember) { receive(l, 2, 4, 5) },
+		"the member has restarted":    func(l *testMember) { l.conf.Applied = 1; l.restart() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := startMember(t, stored{config: backgroundFetch})
+			receive(l, 1, 0, 1<<20)
+			l.finishFetch(l.takeFetch())
+			meanwhile(l)
+			l.become(raft.StateCandidate)
+			withoutReading := func(m *raftpb.Message) {
+				before := l.Status()
+				m.From, m.To, m.Term = 2, 1, before.Term
+				require.NoError(t, l.Step(m))
+				require.Equal(t, before.Counters.StorageReads, l.Status().Counters.StorageReads)
+				l.handle()
+			}
+			withoutReading(&raftpb.Message{Type: raftpb.MsgVoteResp})
+			require.NoError(t, l.Propose(make([]byte, 9<<20)))
+			l.handle()
+			last := l.Status().LastIndex
+			withoutReading(&raftpb.Message{Type: raftpb.MsgAppResp, Index: last - 1})
+			withoutReading(&raftpb.Message{Type: raftpb.MsgAppResp, Index: last})
+			require.Equal(t, last, l.Status().Commit)
+		})
+	}
+}
