@@ -66,7 +66,7 @@ const invariantsEvery = 32
 func (c *Cluster) checkMember(m *Member) {
 	s, was := m.Node.BasicStatus(), &m.seen.status
 	m.seen.looks++
-	c.checkOwnReads(m, &s, was)
+	c.checkOwnReads(m)
 	if c.thorough || m.seen.looks%invariantsEvery == 0 {
 		c.checkWholeState(m, m.Disk.Last()+1)
 	}

@@ -10,22 +10,18 @@ import (
 )
 
 // checkOwnReads checks the reads of entries and snapshots that a member has made itself since the
-// last check. With BackgroundFetch, only a leader may make any: it reads uncommitted entries when it
-// is elected, and when it commits them.
-func (c *Cluster) checkOwnReads(m *Member, s, was *raft.BasicStatus) {
+// last check. With BackgroundFetch, it may make none.
+func (c *Cluster) checkOwnReads(m *Member) {
 	read := m.Disk.unchecked
 	m.Disk.unchecked = ownReads{}
 	if !c.Setup.BackgroundFetch {
 		return
 	}
 	c.Mark(marks.BackgroundFetchesChecked)
-	elected := s.RaftState == raft.StateLeader && (was.RaftState != raft.StateLeader || was.Term != s.Term)
-	commits := was.RaftState == raft.StateLeader && s.Commit > was.Commit
-	allowed := (elected || commits) && read.lowest > was.Commit
 	switch {
 	case read.snapshot:
 		c.broken(BackgroundFetches, m, "it reads its snapshot itself, instead of fetching it")
-	case read.lowest > 0 && !allowed:
+	case read.lowest > 0:
 		c.broken(BackgroundFetches, m, "it reads the entries from %d on itself, instead of fetching them", read.lowest).at(m, read.lowest)
 	}
 }

@@ -39,6 +39,7 @@ var (
 	DamagedDiskNoticedAtStart       = situation("a damaged disk was noticed at start")
 	DamagedEntryRead                = situation("a damaged entry was noticed by its reader")
 	DiskStalled                     = situation("a disk stalls for good")
+	HangingReadsOvercome            = situation("a leader whose reads hang was replaced")
 	ElectedOnSlowDisks              = situation("a leader was elected on slow disks")
 	DiskLost                        = situation("a disk was lost")
 	HistoryLinearizable             = situation("a history was linearizable")

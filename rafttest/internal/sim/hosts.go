@@ -32,6 +32,8 @@ type host struct {
 	// lastFetch is the OpenFetch.Number of the last fetch that was planned. reads is the disk's count of
 	// reads after the member's last action.
 	lastFetch, reads uint64
+	// readsHang: new fetches never end.
+	readsHang bool
 	// waiting are the messages that arrived while the member was suspended.
 	waiting []*cluster.Packet
 	// begun is the number of writes that were pending when the last evWrite was planned.

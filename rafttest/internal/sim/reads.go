@@ -11,7 +11,7 @@ import (
 // A read that the member makes itself blocks the member.
 func (s *simulation) planReads(m *cluster.Member, h *host) {
 	for _, f := range m.Fetches {
-		if f.Number > h.lastFetch {
+		if f.Number > h.lastFetch && !h.readsHang {
 			h.lastFetch = f.Number
 			s.planFetch(m, h, f.Number)
 		}

@@ -2,7 +2,8 @@
 //
 // draw.go draws the cluster and the rates of faults, faults.go makes the faults happen, and heal.go
 // ends them. network.go, hosts.go, clients.go and operator.go play the surroundings of the members.
-// reads.go lets reads of a disk take time. slow.go ends a run with disks that stay slow.
+// reads.go lets reads of a disk take time. slow.go ends a run with disks that stay slow, and
+// hang.go with reads that never end.
 // pulse.go reports progress, so that a caller can stop a run that hangs.
 package sim
 
@@ -160,8 +161,8 @@ func (s *simulation) Run() Result {
 		undecided = !s.c.CheckHistory(&s.workload.Model)
 		s.c.ExplainHistory(&s.workload.Model)
 	}
-	if s.c.Violation == nil && whole && s.faults.SlowDisk > 0 {
-		s.stayOnSlowDisks()      // after the check of the history, which takes too long if all requests overlap
+	if s.c.Violation == nil && whole {
+		s.keepOneFault()         // after the check of the history, which takes too long if all requests overlap
 		s.options.Pulse.judges() // the pulse of every finished run says so
 	}
 	stopped := s.c.Violation == cluster.Interrupted
@@ -172,6 +173,18 @@ func (s *simulation) Run() Result {
 		Seed: s.options.Seed, Violation: s.c.Violation, Stopped: stopped, Undecided: undecided,
 		Events: s.events, Messages: s.messages,
 		VirtualTime: time.Duration(s.c.Now) * time.Microsecond, Commits: s.c.Truth.Commit(), Operations: s.nextOp,
+	}
+}
+
+// keepOneFault ends a run with a fault that does not heal, if the run had faults of that kind.
+func (s *simulation) keepOneFault() {
+	slowReads := s.c.Setup.BackgroundFetch && s.faults.SlowRead > 0
+	slowWrites := s.faults.SlowDisk > 0
+	switch {
+	case slowReads && (!slowWrites || s.chance(0.5)):
+		s.stayWithHangingReads()
+	case slowWrites:
+		s.stayOnSlowDisks()
 	}
 }
 

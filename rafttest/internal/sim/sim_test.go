@@ -110,6 +110,19 @@ func TestSlowReadsDelayFetchesOrBlockMembers(t *testing.T) {
 	}
 }
 
+func TestRunsEndWithHangingReads(t *testing.T) {
+	reached := marks.NewMarks()
+	for seed := range tier.Size[uint64](4, 40) {
+		r := simulate(t, Options{
+			Seed: seed, Duration: time.Second, Marks: reached,
+			Setup:  &cluster.Setup{Members: 5, BackgroundFetch: true},
+			Faults: &Faults{SlowRead: time.Millisecond},
+		})
+		require.Nil(t, r.Violation, "seed %d: %v", seed, r.Violation)
+	}
+	assert.Contains(t, reached.Names(), "a leader whose reads hang was replaced")
+}
+
 func TestEqualSeedsGiveEqualRuns(t *testing.T) {
 	for seed := range tier.Size[uint64](1, 20) {
 		first, again := marks.NewMarks(), marks.NewMarks()
