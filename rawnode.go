@@ -142,8 +142,8 @@ func (rn *RawNode) ProposeConfChangeIn(term uint64, cc raftpb.ConfChangeI) error
 
 // ApplyConfChange makes a committed configuration change take effect. Call it when you apply an
 // entry that contains a change, before you acknowledge that entry. Store the returned configuration
-// together with the applied state. If the error matches ErrConfChangeRefused, the change has no
-// effect on any member.
+// together with the applied state, until a later change or a restored snapshot replaces it. If the
+// error matches ErrConfChangeRefused, the change has no effect on any member.
 func (rn *RawNode) ApplyConfChange(cc raftpb.ConfChangeI) (*raftpb.ConfState, error) {
 	err := rn.raft.applyConfChange(cc)
 	if o := rn.raft.observer; o != nil {

@@ -21,6 +21,7 @@ func reworded(present, former string) rewording {
 var rewordings = []rewording{
 	// up to 0.10
 	reworded(`store the ConfState as of that index, .*`, "store the ConfState of the snapshot, or the one that ApplyConfChange returned last"),
+	reworded(`with what is applied, store .* came later(; .*)`, "store the ConfState that ApplyConfChange returns together with what is applied$1"),
 	// 0.9
 	reworded(`: (\d+ is a voter and a learner)`, ": member $1 at the same time"),
 	reworded(`: (\d+ is a next learner and not an outgoing voter)`, ": LearnersNext must be a subset of VotersOutgoing, but member $1"),
