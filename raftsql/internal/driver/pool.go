@@ -88,7 +88,7 @@ type Pool struct {
 	DB *sql.DB
 	// OnEnd gets each transaction of the program that has asked for the turn. Set it before the first one, or leave it nil.
 	OnEnd func(took time.Duration, committed bool)
-	// These are set likewise. OnClose is called when the program closes one of its pools.
+	// These are set likewise. OnClose is called when the program closes a pool that is not from sql.Open.
 	OnClose func()
 	MaxWait MaxWait
 	Log     *slog.Logger
