@@ -1,6 +1,10 @@
 package memfs
 
-import "slices"
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
 
 // entry is a name in a directory. The zero entry stands for none.
 type entry struct {
@@ -35,57 +39,113 @@ func (c change) apply(namesOf func(dir *node) map[string]*node) {
 func (s *FS) record(c change) {
 	c.time = s.tick()
 	c.apply(func(dir *node) map[string]*node { return dir.names })
-	s.changes = append(s.changes, c)
+	if c.to.dir != nil {
+		c.to.dir.wasUsed = true
+	}
+	s.unsynced.add(c)
 }
 
 // commitLast makes the latest change durable.
-func (s *FS) commitLast() { s.commit(func(c change) bool { return c.time == s.clock }) }
+func (s *FS) commitLast() { s.unsynced.commit([]uint64{s.clock}) }
 
-// commit makes the chosen changes durable, and the earlier ones that they depend on. It calls chosen once
-// for each change, oldest first.
-func (s *FS) commit(chosen func(change) bool) {
-	durable := make([]bool, len(s.changes))
-	for i, c := range s.changes {
-		durable[i] = chosen(c)
-	}
-	needed := dependencies{}
-	for i, c := range slices.Backward(s.changes) {
-		if durable[i] || needed.has(c.from) || needed.has(c.to) {
-			durable[i] = true
-			needed.add(c)
-		}
-	}
-	var left []change
-	for i, c := range s.changes {
-		if durable[i] {
-			c.apply(func(dir *node) map[string]*node { return dir.durableNames })
-			c.node.wasDurable = true
-		} else {
-			left = append(left, c)
-		}
-	}
-	s.changes = left
+// journal holds the unsynced changes of names, which a power failure may undo. A program may never sync
+// some directories, so a commit visits only the changes that it makes durable.
+type journal struct {
+	byTime map[uint64]change
+	// byName holds the times of the changes of each name in each directory, oldest first.
+	byName map[*node]map[string][]uint64
 }
 
-// dependencies holds the names whose earlier changes must be durable. An entry with an empty name stands
-// for all names of its directory.
-type dependencies map[entry]bool
+func newJournal() journal {
+	return journal{byTime: map[uint64]change{}, byName: map[*node]map[string][]uint64{}}
+}
 
-func (d dependencies) has(e entry) bool { return e.dir != nil && (d[e] || d[entry{dir: e.dir}]) }
+func (j journal) add(c change) {
+	j.byTime[c.time] = c
+	for _, e := range []entry{c.from, c.to} {
+		if e.dir == nil {
+			continue
+		}
+		if j.byName[e.dir] == nil {
+			j.byName[e.dir] = map[string][]uint64{}
+		}
+		j.byName[e.dir][e.name] = append(j.byName[e.dir][e.name], c.time)
+	}
+}
 
-func (d dependencies) add(c change) {
+// times returns the times of all changes, oldest first.
+func (j journal) times() []uint64 { return slices.Sorted(maps.Keys(j.byTime)) }
+
+// commitIf commits the chosen changes. It calls chosen once for each change, oldest first.
+func (j journal) commitIf(chosen func(time uint64) bool) {
+	var times []uint64
+	for _, time := range j.times() {
+		if chosen(time) {
+			times = append(times, time)
+		}
+	}
+	j.commit(times)
+}
+
+// commitDir commits the changes in a directory up to a time.
+func (j journal) commitDir(dir *node, upTo uint64) { j.commit(j.takeDir(dir, upTo)) }
+
+// commit makes changes durable, and the earlier ones that they depend on.
+func (j journal) commit(times []uint64) {
+	var durable []change
+	for i := 0; i < len(times); i++ {
+		if c, unsynced := j.byTime[times[i]]; unsynced {
+			delete(j.byTime, c.time)
+			durable = append(durable, c)
+			times = append(times, j.takeDependencies(c)...)
+		}
+	}
+	slices.SortFunc(durable, func(a, b change) int { return cmp.Compare(a.time, b.time) })
+	for _, c := range durable {
+		c.apply(func(dir *node) map[string]*node { return dir.durableNames })
+		c.node.wasDurable = true
+	}
+}
+
+// takeDependencies takes c, and the earlier changes that must be durable if c is.
+func (j journal) takeDependencies(c change) []uint64 {
 	// After the renames a to b and b to c, the second one alone would leave the file at both a and c.
-	d[c.from] = true
-	d[c.to] = true
+	times := slices.Concat(j.take(c.from, c.time), j.take(c.to, c.time))
 	// After a rename of d/a to b, the removal of d alone would lose the file.
 	if c.gone.isDir() {
-		d[entry{dir: c.gone}] = true
+		times = append(times, j.takeDir(c.gone, c.time)...)
 	}
 	// After the creation of d, a rename of a to d/a alone would lose the file. That is allowed only
 	// if it never had a durable name. A directory may hold files that had one.
 	if c.node.wasDurable || c.node.isDir() {
 		for _, e := range c.way {
-			d[e] = true
+			times = append(times, j.take(e, c.time)...)
 		}
 	}
+	return times
+}
+
+// takeDir is like take, for all names of a directory.
+func (j journal) takeDir(dir *node, upTo uint64) (times []uint64) {
+	for name := range j.byName[dir] {
+		times = append(times, j.take(entry{dir: dir, name: name}, upTo)...)
+	}
+	return times
+}
+
+// take removes the changes of a name up to a time from byName, and returns their times. The caller must
+// commit them.
+func (j journal) take(e entry, upTo uint64) []uint64 {
+	names := j.byName[e.dir]
+	times := names[e.name]
+	n, _ := slices.BinarySearch(times, upTo+1)
+	if n < len(times) {
+		names[e.name] = times[n:]
+	} else {
+		delete(names, e.name)
+	}
+	if len(names) == 0 {
+		delete(j.byName, e.dir)
+	}
+	return times[:n:n]
 }

@@ -17,6 +17,10 @@
 // exists, and that its whole path is durable, if a program lists it, syncs it or creates a file in it. List
 // shows such a directory only while it holds files. MkdirAll of a directory that was never used creates it,
 // and presumes its parents. Set [FS.DirExists] to replace these guesses.
+//
+// A removed directory is freed once its removal is durable. The FS keeps its path, so as not to presume it
+// again, unless DirExists returns false for it. Without DirExists, removing a directory that was only listed
+// or synced withdraws the guess: nothing is kept, and it may be presumed again.
 package memfs
 
 import (
@@ -67,9 +71,9 @@ type FS struct {
 	// top holds the directories at which paths begin, such as "/" and ".".
 	top *node
 	// tracked holds the paths at which a directory was created or removed. None is presumed there.
-	tracked map[string]bool
-	// changes holds the unsynced changes of names, which a power failure may undo.
-	changes    []change
+	// See markGone for the exception.
+	tracked    map[string]bool
+	unsynced   journal
 	locks      []*lock
 	generation int  // counts calls of PowerFailure and Kill, which close all open files
 	off        bool // Fault has returned ErrPower
@@ -103,7 +107,7 @@ const (
 
 // New returns an empty file system.
 func New() *FS {
-	return &FS{top: newDir(), tracked: map[string]bool{}}
+	return &FS{top: newDir(), tracked: map[string]bool{}, unsynced: newJournal()}
 }
 
 // Ops returns the number of operations so far.
@@ -147,8 +151,8 @@ func (s *FS) PowerFailure(rng *rand.Rand, survives float64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	left := func() bool { return rng != nil && rng.Float64() < survives }
-	s.commit(func(change) bool { return left() })
-	s.changes = nil
+	s.unsynced.commitIf(func(uint64) bool { return left() })
+	s.unsynced = newJournal()
 	s.top.losePower(left)
 	s.off = false
 	s.closeAll()
@@ -181,8 +185,8 @@ func (s *FS) Clone() *FS {
 	c.tracked = maps.Clone(s.tracked)
 	copies := copies{}
 	c.top = copies.node(s.top)
-	for _, old := range s.changes {
-		c.changes = append(c.changes, copies.change(old))
+	for _, time := range s.unsynced.times() {
+		c.unsynced.add(copies.change(s.unsynced.byTime[time]))
 	}
 	return c
 }

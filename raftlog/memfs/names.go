@@ -125,7 +125,7 @@ func (s *FS) rename(from, to string) error {
 	}
 	done, err := s.change(Rename, from, c)
 	if done && n.isDir() {
-		s.tracked[from] = true
+		s.markGone(from)
 		s.tracked[to] = true
 	}
 	return err
@@ -159,8 +159,12 @@ func (s *FS) remove(name string) error {
 	case s.off:
 		return ErrPower
 	}
-	s.tracked[name] = true
 	s.record(c)
+	if onlyGuessed := s.DirExists == nil && n.hidden && !n.wasUsed; onlyGuessed {
+		s.commitLast() // a power failure has nothing to bring back
+	} else {
+		s.markGone(name)
+	}
 	return nil
 }
 
@@ -187,8 +191,10 @@ func (s *FS) finishSyncDir(dir string, n *node, began uint64) error {
 		return err
 	}
 	n.syncWrites(began) // as on a real disk, if dir names a file
-	s.commit(func(c change) bool {
-		return c.time <= began && (!s.SeparateDirs || c.from.dir == n || c.to.dir == n)
-	})
+	if s.SeparateDirs {
+		s.unsynced.commitDir(n, began)
+	} else {
+		s.unsynced.commitIf(func(time uint64) bool { return time <= began })
+	}
 	return nil
 }

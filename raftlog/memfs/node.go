@@ -23,6 +23,8 @@ type node struct {
 	presumed bool
 	// hidden is set for a presumed directory until MkdirAll names it. See isVisible.
 	hidden bool
+	// wasUsed is set once the directory has held a name.
+	wasUsed bool
 }
 
 // write is a change of a file: it stores data at offset, or truncates the file there.

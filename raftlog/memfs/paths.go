@@ -67,6 +67,15 @@ func (s *FS) mayExist(dir string) bool {
 	return !s.tracked[dir] && (s.DirExists == nil || s.DirExists(dir))
 }
 
+// markGone keeps a removed or renamed directory from being presumed. That takes no memory if DirExists
+// already rules it out.
+func (s *FS) markGone(dir string) {
+	delete(s.tracked, dir)
+	if s.mayExist(dir) {
+		s.tracked[dir] = true
+	}
+}
+
 // presumeDir also makes the directories above durable. A program that found the directory missing might
 // have synced those, as raftlog does.
 func (s *FS) presumeDir(e entry, name string) {
