@@ -102,6 +102,42 @@ func TestGroupRemovalDeletesAllData(t *testing.T) {
 	}
 }
 
+func TestGroupRemovalLeavesNoDirectory(t *testing.T) {
+	for name, snapshots := range map[string]int{"without snapshots": 0, "with snapshots": 2} {
+		t.Run(name, func(t *testing.T) {
+			s := newRealServers(t, 1)
+			host, err := replica.NewHost(s.config(1))
+			require.NoError(t, err)
+			defer func() { assert.NoError(t, host.Close()) }()
+			parent := filepath.Join(s.dirOf(1), "snapshots") // all groups share it, so it stays
+			require.NoError(t, os.MkdirAll(parent, 0o700))
+			before := s.directories()
+
+			m, err := replica.Start(t.Context(), host, replica.Group{ID: 7}, Counters{})
+			require.NoError(t, err)
+			for range snapshots {
+				_, err := m.Do(t.Context(), Add{"visits", 1})
+				require.NoError(t, err)
+				require.NoError(t, m.Snapshot(t.Context()))
+				require.DirExists(t, filepath.Join(parent, "7"))
+			}
+			require.NoError(t, m.Close())
+			require.NoError(t, host.Remove(7))
+			require.Equal(t, before, s.directories())
+		})
+	}
+}
+
+func (s *realServers) directories() (all []string) {
+	require.NoError(s.t, filepath.WalkDir(s.dir, func(path string, d fs.DirEntry, err error) error {
+		if err == nil && d.IsDir() {
+			all = append(all, path)
+		}
+		return err
+	}))
+	return all
+}
+
 // churn starts groups, 500 at a time, uses them, and removes them.
 func churn(t *testing.T, hosts map[uint64]*replica.Host, first, last uint64) {
 	var running sync.WaitGroup
