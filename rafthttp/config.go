@@ -181,11 +181,17 @@ type Config struct {
 	BatchBytes int
 
 	// DialTimeout limits the time to open a connection, including all handshakes. Default 5 s.
+	// If URLs have host names, set it to 15 s: a resolver usually waits 5 s for a silent name server
+	// before it asks the next one.
 	DialTimeout time.Duration
 
-	// WriteTimeout limits the time of each write to a connection. Data is written in chunks of up to 256
-	// KiB. After a timeout, the connection is closed. The limit does not apply to sending a snapshot.
-	// Default 10 s.
+	// WriteTimeout limits how long a write may block while the peer reads nothing, for example because its
+	// Raft.Process hangs. After a timeout, the connection is closed. The limit does not apply to sending a
+	// snapshot. Data is written in chunks of up to 256 KiB. Default 10 s.
+	//
+	// With the default timeouts, links down to 4 kB/s work. A peer of version 0.10 or older does not report
+	// that it reads, so the connection must accept 8 KiB within WriteTimeout. If such a peer is behind a slow
+	// link and a proxy with large buffers, raise WriteTimeout.
 	WriteTimeout time.Duration
 
 	// PingInterval is the time between the pings that each side of a connection sends. Default 1 s.

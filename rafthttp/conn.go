@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// writePiece limits the size of one write. Each write may take as long as WriteTimeout.
+	// writePiece limits the size of one write.
 	writePiece = checked.MaxPiece
 	// maxVerdict limits the text in which the receiver says why it ends the connection.
 	maxVerdict = 1 << 10
@@ -26,14 +26,22 @@ const (
 
 var ping = []byte{0}
 
+// progressPayload is the payload of a progress report: a ping that also says that the receiver has read
+// bytes or passed a message to Raft since its last ping.
+const progressPayload = "+"
+
+var progressReport = appendPayload(nil, []byte(progressPayload))
+
 // conn is a connection after its handshake. Only the side that dialled sends messages. The receiver
 // sends pings and at most one verdict, which says why the receiver ends the connection.
 type conn struct {
 	net.Conn
 	in  *frameReader
 	out io.Writer
-	// writeTimeout limits the time of each write. 0 means no limit.
+	// writeTimeout limits the time of each write of the receiving side.
 	writeTimeout time.Duration
+	// socket limits the writes of the sending side. It is nil on the receiving side.
+	socket *socket
 	// maxFrame is the largest frame that both sides accept. Only the sending side sets it.
 	maxFrame int
 }
@@ -52,7 +60,7 @@ func newConn(c net.Conn, r io.Reader, limit int, readTimeout, writeTimeout time.
 func (c *conn) beginChecks(r io.Reader, garbled func()) {
 	r = patientReader{Reader: r, resetDeadline: c.in.resetDeadline}
 	c.in = newFrameReader(checked.NewReader(r, c.in.br.Size(), garbled), c.in.max, c.in.resetDeadline)
-	c.out = &checked.Writer{To: c.Conn}
+	c.out = &checked.Writer{To: c.out}
 }
 
 // patientReader restarts the timeout for each read. On a slow link, a block with many small frames may take long.
@@ -79,8 +87,10 @@ func abort(c net.Conn) {
 func (c *conn) Write(b []byte) (int, error) {
 	written := 0
 	for written < len(b) {
-		if err := c.SetWriteDeadline(c.writeDeadline()); err != nil {
-			return written, err
+		if c.writeTimeout > 0 {
+			if err := c.SetWriteDeadline(deadlineAfter(c.writeTimeout)); err != nil {
+				return written, err
+			}
 		}
 		n, err := c.out.Write(b[written:min(len(b), written+writePiece)])
 		written += n
@@ -91,11 +101,11 @@ func (c *conn) Write(b []byte) (int, error) {
 	return written, nil
 }
 
-func (c *conn) writeDeadline() time.Time {
-	if c.writeTimeout == 0 {
+func deadlineAfter(timeout time.Duration) time.Time {
+	if timeout == 0 {
 		return time.Time{} // no deadline
 	}
-	return time.Now().Add(c.writeTimeout)
+	return time.Now().Add(timeout)
 }
 
 // errAccepted is the receiver's answer when it has stored a snapshot.
@@ -130,7 +140,7 @@ func (c *conn) closeWrite() error {
 	if !ok {
 		return errors.ErrUnsupported
 	}
-	if err := c.SetWriteDeadline(c.writeDeadline()); err != nil {
+	if err := c.SetWriteDeadline(deadlineAfter(c.writeTimeout)); err != nil {
 		return err
 	}
 	return half.CloseWrite()
@@ -145,6 +155,10 @@ func (c *conn) readVerdict(by uint64) error {
 			return err
 		}
 		if len(payload) == 0 {
+			continue
+		}
+		if string(payload) == progressPayload && c.socket != nil {
+			c.socket.progressReported()
 			continue
 		}
 		if string(payload) == errAccepted.Error() {
@@ -183,6 +197,9 @@ func listen(ctx context.Context, c *conn, by uint64) *outgoing {
 // failed returns why a write failed. That is the receiver's refusal if one arrives within
 // verdictWait, and err otherwise.
 func (o *outgoing) failed(err error) error {
+	if errors.Is(err, errNoProgress) {
+		return err // a refusal would have arrived by now
+	}
 	select {
 	case <-o.readerDone:
 	case <-time.After(verdictWait):

@@ -22,6 +22,9 @@ var errDialTimeout = errors.New("rafthttp: timed out connecting to the peer (Con
 func (t *Transport) dialAt(ctx context.Context, p *peer, base *url.URL, h hello) (*conn, error) {
 	h.cluster, h.from, h.to, h.url = t.cfg.ClusterID, t.cfg.ID, p.id, t.cfg.AdvertiseURL
 	h.checks = true
+	if h.kind != kindSnapshot {
+		h.reportInterval = max(t.cfg.WriteTimeout/4, minReportInterval)
+	}
 	ctx, cancel := context.WithTimeoutCause(ctx, t.cfg.DialTimeout, errDialTimeout)
 	defer cancel()
 	raw, err := t.cfg.DialContext(ctx, "tcp", dialAddress(base))
@@ -59,7 +62,8 @@ func dialAddress(base *url.URL) string {
 func (t *Transport) handshake(ctx context.Context, raw net.Conn, base *url.URL, h hello) (*conn, error) {
 	stop := context.AfterFunc(ctx, func() { abort(raw) })
 	defer stop()
-	c, err := t.secure(ctx, raw, h.to, base.Hostname())
+	sock := &socket{Conn: raw}
+	c, err := t.secure(ctx, sock, h.to, base.Hostname())
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +81,14 @@ func (t *Transport) handshake(ctx context.Context, raw net.Conn, base *url.URL, 
 		return nil, context.Cause(ctx)
 	}
 	in.N = math.MaxInt64
-	out := newConn(c, br, maxVerdict, t.cfg.IdleTimeout, t.cfg.WriteTimeout)
+	if h.kind != kindSnapshot { // the receiver may store a snapshot slowly; its pings show that it is running
+		sock.timeout = t.cfg.WriteTimeout
+	}
+	out := newConn(raw, br, maxVerdict, t.cfg.IdleTimeout, 0)
+	out.socket, out.out = sock, sock
+	if secured, ok := c.(*tls.Conn); ok {
+		out.Conn, out.out = secured, recordWriter{tls: secured, socket: sock}
+	}
 	if checks {
 		out.beginChecks(br, garbled)
 	}

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/raft/raft/internal/checked"
@@ -36,6 +37,8 @@ type inbound struct {
 	ctx  context.Context
 	end  context.CancelCauseFunc
 	done chan struct{}
+	// progressed is set if bytes were read, or Raft took a message, since the last ping.
+	progressed atomic.Bool
 }
 
 // serveHandshake accepts or refuses a connection. It returns after an accepted connection has
@@ -233,13 +236,14 @@ func (t *Transport) greet(raw net.Conn, early *bufio.Reader, in *inbound) (*conn
 	if in.kind == kindSnapshot {
 		idle = t.cfg.SnapshotTimeout
 	}
+	r := progressReader{Reader: raw, progressed: &in.progressed}
 	// The first read and write replace the deadlines that the server has set.
-	c := newConn(raw, raw, t.cfg.MaxFrameSize, idle, t.cfg.WriteTimeout)
+	c := newConn(raw, r, t.cfg.MaxFrameSize, idle, t.cfg.WriteTimeout)
 	if _, err := c.Write(in.accepted(t.cfg.MaxFrameSize)); err != nil {
 		return nil, fmt.Errorf("writing the handshake response: %w", err)
 	}
 	if in.checks {
-		c.beginChecks(raw, func() {}) // the error of the read becomes a refusal
+		c.beginChecks(r, func() {}) // the error of the read becomes a refusal
 	}
 	return c, nil
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/raft/raft/internal/checked"
 )
@@ -39,7 +40,11 @@ const (
 	headerRefused   = "Raft-Refused"
 	headerChecks    = "Raft-Checks"
 	headerSum       = "Raft-Sum"
+	headerProgress  = "Raft-Progress"
 )
+
+// minReportInterval is the shortest time between progress reports that a sender can ask for.
+const minReportInterval = 10 * time.Millisecond
 
 // maxURLBytes limits the URL that a sender announces.
 const maxURLBytes = 2 << 10
@@ -74,6 +79,8 @@ type hello struct {
 	url string
 	// checks: the sender offers checksums. Version 0.7 does not.
 	checks bool
+	// reportInterval is the longest time between progress reports, or 0 if the sender understands none.
+	reportInterval time.Duration
 }
 
 // version returns the lowest version of the protocol that supports this stream.
@@ -103,13 +110,17 @@ func (h hello) header() http.Header {
 	if h.url != "" {
 		out.Set(headerAdvertise, h.url)
 	}
+	if h.reportInterval > 0 {
+		out.Set(headerProgress, h.reportInterval.String())
+	}
 	if h.checks {
 		addSum(out)
 	}
 	return out
 }
 
-// sumOf returns the checksum of a handshake or its answer. It leaves out the headers that a proxy may change.
+// sumOf returns the checksum of a handshake or its answer. It leaves out the headers that a proxy may change,
+// and those that version 0.10 does not know.
 func sumOf(header http.Header) string {
 	var values []byte
 	for _, name := range []string{headerChecks, headerVersion, headerCluster, headerFrom, headerTo, headerStream, headerAdvertise, headerMaxFrame} {
@@ -194,6 +205,9 @@ func parseHello(r *http.Request) (hello, error) {
 		return hello{}, refusal(ReasonBadRequest, "header %s is %.20q, not a known stream type", headerStream, r.Header.Get(headerStream))
 	}
 	h.kind = streamKind(kind)
+	if interval, err := time.ParseDuration(r.Header.Get(headerProgress)); err == nil {
+		h.reportInterval = max(interval, minReportInterval)
+	}
 	return h, nil
 }
 

@@ -3,7 +3,9 @@ package rafthttp
 import (
 	"context"
 	"errors"
+	"io"
 	"sync"
+	"sync/atomic"
 
 	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftpb"
@@ -25,10 +27,23 @@ func (t *Transport) receiveStream(in *inbound, c *conn) {
 func startPings(in *inbound, c *conn, t *Transport) (stop func()) {
 	ctx, cancel := context.WithCancel(in.ctx)
 	var pings sync.WaitGroup
+	send := func(frame []byte) {
+		if _, err := c.Write(frame); err != nil {
+			in.end(err)
+		}
+	}
 	pings.Go(func() {
-		notify.Every(ctx.Done(), t.cfg.PingInterval, func() {
-			if _, err := c.Write(ping); err != nil {
-				in.end(err)
+		interval := t.cfg.PingInterval
+		wantsReports := in.reportInterval > 0
+		if wantsReports {
+			interval = min(interval, in.reportInterval)
+			send(progressReport) // tells the sender that it can rely on reports
+		}
+		notify.Every(ctx.Done(), interval, func() {
+			if progressed := in.progressed.Swap(false); progressed && wantsReports {
+				send(progressReport)
+			} else {
+				send(ping)
 			}
 		})
 	})
@@ -36,6 +51,20 @@ func startPings(in *inbound, c *conn, t *Transport) (stop func()) {
 		cancel()
 		pings.Wait()
 	}
+}
+
+// progressReader sets progressed whenever bytes arrive.
+type progressReader struct {
+	io.Reader
+	progressed *atomic.Bool
+}
+
+func (r progressReader) Read(b []byte) (int, error) {
+	n, err := r.Reader.Read(b)
+	if n > 0 {
+		r.progressed.Store(true)
+	}
+	return n, err
 }
 
 // sendVerdict tells the sender why the connection ends, if the sender still reads. A nil
@@ -67,6 +96,7 @@ func (t *Transport) receiveMessages(in *inbound, c *conn) error {
 		if err = t.checkMessage(in, m); err == nil {
 			err = t.process(in, m)
 		}
+		in.progressed.Store(true)
 		switch {
 		case err == nil:
 			got.messages.Add(1)

@@ -168,7 +168,6 @@ func (t *Transport) sendSnapshot(ctx context.Context, p *peer, out outgoingSnaps
 	if err != nil {
 		return err
 	}
-	c.writeTimeout = 0 // the receiver may store slowly; its pings show that it is running
 	o := listen(ctx, c, p.id)
 	defer o.close()
 	// If the receiver ends the transfer, cancel ctx. This closes the body and unblocks its Read.

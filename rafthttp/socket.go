@@ -1,0 +1,137 @@
+package rafthttp
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// smallWrite limits a write if only its end shows progress. It takes 2 s at 4 kB/s.
+	smallWrite = 8 << 10
+	// recordBytes limits a TLS record. The receiver sees no byte of a record before the last one, so on
+	// a slow link, a full record of 16 KiB could outlast IdleTimeout.
+	recordBytes = 4000
+	// recordsPerWrite keeps the number of system calls as low as with full records.
+	recordsPerWrite = 4
+)
+
+var errNoProgress = errors.New("rafthttp: the peer has stopped reading (Config.WriteTimeout)")
+
+// socket is a dialled connection, below TLS. A write may take any time, as long as it makes progress.
+//
+// Behind large buffers, a write to a slow link blocks for as long as one to a stuck receiver. So the
+// receiver reports its progress. Up to version 0.10 it does not, and then the only sign of progress is
+// that the connection accepts bytes.
+type socket struct {
+	net.Conn
+	// timeout limits the time without progress. 0 means no limit. It is set at the end of the handshake.
+	timeout time.Duration
+	// hasReports is set by the receiver's first progress report.
+	hasReports atomic.Bool
+
+	// mu is needed because TLS may also write during a Read.
+	mu      sync.Mutex
+	holding bool
+	held    []byte
+}
+
+// progressReported restarts the timeout, also for a write that is blocked.
+func (s *socket) progressReported() {
+	s.hasReports.Store(true)
+	_ = s.SetWriteDeadline(deadlineAfter(s.timeout)) // if the connection is closed, the write fails, too
+}
+
+// Write writes all of b, or collects it if hold was called.
+func (s *socket) Write(b []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.holding {
+		s.held = append(s.held, b...)
+		return len(b), nil
+	}
+	return s.writeAll(b)
+}
+
+// hold makes Write collect its bytes until flush.
+func (s *socket) hold() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.holding = true
+	s.held = s.held[:0]
+}
+
+func (s *socket) flush() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.holding = false
+	_, err := s.writeAll(s.held)
+	return err
+}
+
+func (s *socket) writeAll(b []byte) (written int, err error) {
+	for written < len(b) && err == nil {
+		var n int
+		if s.timeout == 0 || s.hasReports.Load() {
+			n, err = s.writeWithin(s.timeout, b[written:])
+		} else {
+			n, err = s.writeSome(b[written:])
+		}
+		written += n
+	}
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		err = fmt.Errorf("%w: %w", errNoProgress, err)
+	}
+	return written, err
+}
+
+// writeSome writes a prefix of b to a receiver that sends no reports.
+func (s *socket) writeSome(b []byte) (int, error) {
+	b = b[:min(len(b), smallWrite)]
+	n, err := s.writeWithin(s.timeout, b)
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
+		return n, err
+	}
+	// The kernel wakes a blocked write only when much of its buffer is free, but a new write takes any
+	// free space at once.
+	more, _ := s.writeWithin(s.timeout/100, b[n:]) // a lasting error also fails the next write
+	if more == 0 {
+		return n, err
+	}
+	return n + more, nil
+}
+
+func (s *socket) writeWithin(timeout time.Duration, b []byte) (int, error) {
+	if err := s.SetWriteDeadline(deadlineAfter(timeout)); err != nil {
+		return 0, err
+	}
+	return s.Conn.Write(b)
+}
+
+// recordWriter writes small records to a TLS connection, which runs over the socket.
+type recordWriter struct {
+	tls    *tls.Conn
+	socket *socket
+}
+
+func (w recordWriter) Write(b []byte) (written int, _ error) {
+	for records := range slices.Chunk(b, recordsPerWrite*recordBytes) {
+		w.socket.hold()
+		for record := range slices.Chunk(records, recordBytes) {
+			if _, err := w.tls.Write(record); err != nil {
+				return written, err
+			}
+		}
+		if err := w.socket.flush(); err != nil {
+			return written, err
+		}
+		written += len(records)
+	}
+	return written, nil
+}
