@@ -137,10 +137,13 @@ type Config struct {
 
 	// Logger logs at three levels. Default: no logging.
 	//   - Info: a connection to a peer was made or lost, or a snapshot was transferred.
-	//   - Warn: something was refused, proposals were dropped, a snapshot failed, or a connection
-	//     replaced an open one.
+	//   - Warn: something was refused, proposals were dropped, a snapshot failed, a connection replaced
+	//     an open one, TLS or a proxy broke a handshake, or only the connection for entries keeps failing.
 	//   - Error: an operator must act, because this member was removed, or because a message or
 	//     snapshot is too large.
+	//
+	// While a stream cannot connect, each cause is logged once. Causes that a stopped peer explains, such as
+	// a proxy's status 502, 503 or 504, have the level Info.
 	Logger *slog.Logger
 
 	// MaxFrameSize limits the encoded size of a message in bytes, for sending and receiving. Only

@@ -38,6 +38,9 @@ func (t *Transport) dialAt(ctx context.Context, p *peer, base *url.URL, h hello)
 		if ctx.Err() != nil {
 			err = fmt.Errorf("%w: %w", context.Cause(ctx), err)
 		}
+		if !errors.Is(err, ErrRefused) {
+			err = handshakeError{err}
+		}
 		return nil, err
 	}
 	p.acceptedUs(c)

@@ -271,7 +271,7 @@ func (h hello) refusedBy(resp *http.Response) error {
 	}
 	reason := Reason(resp.Header.Get(headerRefused))
 	if reason == "" {
-		return fmt.Errorf("the peer's URL does not lead to a Raft member: the handshake response is %q: %.200q", resp.Status, text)
+		return &statusError{code: resp.StatusCode, status: resp.Status, body: string(text)}
 	}
 	return &RefusedError{Reason: reason, By: h.to, Status: resp.StatusCode, Message: strings.TrimSpace(string(text))}
 }

@@ -30,6 +30,7 @@ type streamWriter struct {
 	retryNow wakeup
 	// oneWaySince is the time since which only the peer can connect, or zero. Only run uses it.
 	oneWaySince time.Time
+	lone        loneFailures // only run uses it
 
 	mu      sync.Mutex
 	attempt context.CancelCauseFunc // ends the connection, or the attempt to connect
@@ -49,12 +50,12 @@ func newStreamWriter(p *peer, kind streamKind) *streamWriter {
 func (w *streamWriter) run(ctx context.Context) {
 	log := w.t.cfg.Logger.With("peer", w.p.id, "stream", w.kind.String())
 	wait := newBackoff(&w.t.cfg)
-	told := ""
+	failures := failureLog{log: log, logged: make(map[string]bool)}
 	for {
 		lasted, err := w.connectAndWrite(ctx, log)
 		if lasted > wait.max {
 			wait.reset()
-			told = ""
+			failures.reset()
 		}
 		if ctx.Err() != nil || errors.Is(err, errRetired) {
 			w.dropWaiting()
@@ -66,10 +67,8 @@ func (w *streamWriter) run(ctx context.Context) {
 		}
 		w.dropWaiting()
 		w.warnIfOneWay(lasted > 0, err)
-		if kind := failureKind(err); kind != told {
-			told = kind
-			logFailure(log, err)
-		}
+		w.warnIfOnlyBulkFails(lasted, err)
+		failures.add(err)
 		if w.retryNow.await(ctx, wait.after(err)) {
 			wait.reset() // the peer may still be starting, so try again soon
 		}
@@ -322,27 +321,4 @@ func (b *backoff) after(err error) time.Duration {
 		b.last = b.max
 	}
 	return b.last/2 + rand.N(b.last/2+1)
-}
-
-// failureKind returns a name for the kind of a failure. Repeated failures of the same kind are
-// logged only once, unless a connection has lasted for a while in between.
-func failureKind(err error) string {
-	if refused, ok := errors.AsType[*RefusedError](err); ok {
-		return string(refused.Reason)
-	}
-	return "network"
-}
-
-func logFailure(log *slog.Logger, err error) {
-	refused, ok := errors.AsType[*RefusedError](err)
-	switch {
-	case ok && refused.Reason == ReasonRemoved:
-		log.Error("this member was removed from the cluster, so the peer refuses its connections", "detail", refused.Message)
-	case ok && refused.Reason == ReasonFrameTooLarge:
-		log.Error("the peer refuses a message that is too large: its MaxFrameSize is smaller than this member's", "detail", refused.Message)
-	case ok:
-		log.Warn("the peer refuses this member's connection", "reason", refused.Reason, "detail", refused.Message)
-	default:
-		log.Info("no connection to peer", "err", err)
-	}
 }

@@ -1,0 +1,154 @@
+package rafthttp
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// handshakeError is a failure, other than a refusal, between opening a connection and its first frame.
+type handshakeError struct{ error }
+
+func (e handshakeError) Unwrap() error { return e.error }
+
+// statusError is an HTTP response that does not come from a member, but for example from a proxy.
+type statusError struct {
+	code         int
+	status, body string
+}
+
+func (e *statusError) Error() string {
+	return fmt.Sprintf("the peer's URL does not lead to a Raft member: the handshake response is %q: %.200q", e.status, e.body)
+}
+
+// maxCauses limits the memory of a failureLog.
+const maxCauses = 64
+
+// failureLog logs each cause of a stream's failures once, even if causes alternate.
+type failureLog struct {
+	log    *slog.Logger
+	logged map[string]bool
+}
+
+func (l *failureLog) reset() { clear(l.logged) }
+
+func (l *failureLog) add(err error) {
+	cause := causeOf(err)
+	if l.logged[cause] {
+		return
+	}
+	if len(l.logged) == maxCauses {
+		l.reset()
+	}
+	l.logged[cause] = true
+	logFailure(l.log, err)
+}
+
+// varyingText matches the parts of an error that may differ in each attempt: times, ports and quoted input.
+var varyingText = regexp.MustCompile(`[0-9]+|".*"`)
+
+// causeOf returns a key that is equal for failures with the same cause.
+func causeOf(err error) string {
+	if refused, ok := errors.AsType[*RefusedError](err); ok {
+		return string(refused.Reason)
+	}
+	if response, ok := errors.AsType[*statusError](err); ok {
+		return strconv.Itoa(response.code)
+	}
+	if lookup, ok := errors.AsType[*net.DNSError](err); ok {
+		return "lookup: " + varyingText.ReplaceAllString(lookup.Err, "")
+	}
+	stage := ""
+	if _, ok := errors.AsType[handshakeError](err); ok {
+		stage = "handshake: "
+	}
+	switch {
+	case errors.Is(err, errNoProgress):
+		return "no progress"
+	case isTimeout(err):
+		return stage + "timeout"
+	case isDisconnect(err), strings.HasSuffix(err.Error(), "connection refused"): // a peer that stops causes both
+		return stage + "closed"
+	default:
+		return varyingText.ReplaceAllString(err.Error(), "")
+	}
+}
+
+func isTimeout(err error) bool {
+	netErr, ok := errors.AsType[net.Error](err)
+	return ok && netErr.Timeout() || errors.Is(err, errDialTimeout)
+}
+
+// isDisconnect reports whether err says only that an open connection has ended.
+func isDisconnect(err error) bool {
+	if op, ok := errors.AsType[*net.OpError](err); ok && (op.Op == "read" || op.Op == "write") {
+		return true
+	}
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.ErrClosedPipe) || errors.Is(err, net.ErrClosed)
+}
+
+// isWrongSetup reports whether a handshake has failed in a way that a peer which is down does not explain.
+func isWrongSetup(err error) bool {
+	if response, ok := errors.AsType[*statusError](err); ok {
+		// A proxy responds with 502, 503 or 504 while its backend is down.
+		return response.code < http.StatusBadGateway || response.code > http.StatusGatewayTimeout
+	}
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return true // even if it comes from Config.DialContext
+	}
+	_, inHandshake := errors.AsType[handshakeError](err)
+	return inHandshake && !isTimeout(err) && !isDisconnect(err)
+}
+
+func logFailure(log *slog.Logger, err error) {
+	refused, ok := errors.AsType[*RefusedError](err)
+	switch {
+	case ok && refused.Reason == ReasonRemoved:
+		log.Error("this member was removed from the cluster, so the peer refuses its connections", "detail", refused.Message)
+	case ok && refused.Reason == ReasonFrameTooLarge:
+		log.Error("the peer refuses a message that is too large: its MaxFrameSize is smaller than this member's", "detail", refused.Message)
+	case ok:
+		log.Warn("the peer refuses this member's connection", "reason", refused.Reason, "detail", refused.Message)
+	case isWrongSetup(err):
+		log.Warn("the handshake with a peer failed: check its URL, the certificates and any proxy", "err", err)
+	default:
+		log.Info("no connection to peer", "err", err)
+	}
+}
+
+// loneFailures counts the failures in a row of the bulk stream that one control connection has outlasted.
+type loneFailures struct {
+	control uint64 // StreamStats.Connects of the control stream
+	count   int
+	since   time.Time
+}
+
+// warnIfOnlyBulkFails is called after a failure of the stream. It warns if entries keep failing while
+// heartbeats pass, because no election ends that state.
+func (w *streamWriter) warnIfOnlyBulkFails(lasted time.Duration, err error) {
+	control := w.p.streamStats(kindControl)
+	if w.kind != kindBulk || !control.Active {
+		return
+	}
+	cfg := &w.t.cfg
+	worked := lasted > 2*(cfg.IdleTimeout+cfg.WriteTimeout)
+	if worked || w.lone.control != control.Connects {
+		w.lone = loneFailures{control: control.Connects, since: time.Now()}
+	}
+	w.lone.count++
+	// The control connection to a dead peer lasts at most IdleTimeout.
+	if w.lone.count >= 3 && time.Since(w.lone.since) > cfg.IdleTimeout {
+		w.t.log.logByKey(slog.LevelWarn, fmt.Sprintf("only bulk %d", w.p.id),
+			"heartbeats reach a peer, but the connection for entries keeps failing: "+
+				"check the network's MTU, its proxies, and whether the peer is stuck",
+			"peer", w.p.id, "err", err)
+	}
+}
