@@ -22,6 +22,7 @@ var errDialTimeout = errors.New("rafthttp: timed out connecting to the peer (Con
 func (t *Transport) dialAt(ctx context.Context, p *peer, base *url.URL, h hello) (*conn, error) {
 	h.cluster, h.from, h.to, h.url = t.cfg.ClusterID, t.cfg.ID, p.id, t.cfg.AdvertiseURL
 	h.checks = true
+	h.instance = p.instance
 	if h.kind != kindSnapshot {
 		h.reportInterval = max(t.cfg.WriteTimeout/4, minReportInterval)
 	}

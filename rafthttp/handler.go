@@ -72,12 +72,16 @@ func (t *Transport) serveHandshake(w http.ResponseWriter, r *http.Request) {
 		t.logConnectionEnd(in, t.refuse(err, in.from, r.RemoteAddr))
 		return
 	}
-	in.peer.endPauses()
+	if isBack := in.peer.arrivals.connected(in.instance); isBack {
+		in.peer.endPauses()
+	}
+	start := time.Now()
 	if in.kind == kindSnapshot {
 		t.receiveSnapshot(in, c)
 	} else {
 		t.receiveStream(in, c)
 	}
+	in.peer.arrivals.disconnected(time.Since(start))
 }
 
 // answerRefusal refuses a handshake, and tells the sender the reason. It ignores write errors.

@@ -41,6 +41,7 @@ const (
 	headerChecks    = "Raft-Checks"
 	headerSum       = "Raft-Sum"
 	headerProgress  = "Raft-Progress"
+	headerInstance  = "Raft-Instance"
 )
 
 // minReportInterval is the shortest time between progress reports that a sender can ask for.
@@ -81,6 +82,8 @@ type hello struct {
 	checks bool
 	// reportInterval is the longest time between progress reports, or 0 if the sender understands none.
 	reportInterval time.Duration
+	// instance is a random number that changes when the sender restarts. It is 0 up to version 0.10.
+	instance uint64
 }
 
 // version returns the lowest version of the protocol that supports this stream.
@@ -109,6 +112,9 @@ func (h hello) header() http.Header {
 	out.Set(headerStream, h.kind.String())
 	if h.url != "" {
 		out.Set(headerAdvertise, h.url)
+	}
+	if h.instance != 0 {
+		out.Set(headerInstance, formatID(h.instance))
 	}
 	if h.reportInterval > 0 {
 		out.Set(headerProgress, h.reportInterval.String())
@@ -205,6 +211,7 @@ func parseHello(r *http.Request) (hello, error) {
 		return hello{}, refusal(ReasonBadRequest, "header %s is %.20q, not a known stream type", headerStream, r.Header.Get(headerStream))
 	}
 	h.kind = streamKind(kind)
+	h.instance, _ = strconv.ParseUint(r.Header.Get(headerInstance), 10, 64) // 0 if the header is missing
 	if interval, err := time.ParseDuration(r.Header.Get(headerProgress)); err == nil {
 		h.reportInterval = max(interval, minReportInterval)
 	}

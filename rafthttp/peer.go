@@ -3,6 +3,7 @@ package rafthttp
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"net/url"
 	"sync"
 	"sync/atomic"
@@ -16,6 +17,8 @@ import (
 type peer struct {
 	t  *Transport
 	id uint64
+	// instance is the hello.instance that this member sends to the peer.
+	instance uint64
 	// ctx ends when the Transport stops, or WriteTimeout after the peer was removed.
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -35,6 +38,7 @@ type peer struct {
 	writers   [kindSnapshot]*streamWriter // the index is the streamKind
 	received  [kindSnapshot]received      // the index is the streamKind
 	snapshots transfers
+	arrivals  arrivals
 }
 
 // received counts the messages of one stream from a peer.
@@ -43,7 +47,7 @@ type received struct {
 }
 
 func newPeer(t *Transport, id uint64, u *url.URL) *peer {
-	p := &peer{t: t, id: id, url: u}
+	p := &peer{t: t, id: id, url: u, instance: rand.Uint64(), arrivals: arrivals{cfg: &t.cfg}}
 	p.ctx, p.cancel = context.WithCancel(t.ctx)
 	p.maxFrame.Store(int64(t.cfg.MaxFrameSize))
 	p.snapshots.retryNow, p.snapshots.backoff = newWakeup(), newBackoff(&t.cfg)
@@ -88,7 +92,7 @@ func (p *peer) setURL(u *url.URL) {
 }
 
 // endPauses ends all pauses before the next attempt to connect to the peer. It is called when the
-// peer itself connects, which shows that it is running.
+// peer's own connection shows that it is back.
 func (p *peer) endPauses() {
 	notify.Send(p.snapshots.retryNow)
 	for _, w := range p.writers {
