@@ -52,7 +52,7 @@ type SnapshotSink interface {
 	// After any other error, ReceiveSnapshot must discard what it has stored and return the error.
 	//
 	// Calls for different senders may run at the same time, but only one for each sender. ctx is cancelled
-	// when the connection is lost or replaced, the sender is removed, or the Transport stops.
+	// when the connection is lost or replaced, the sender is removed, a later term begins, or the Transport stops.
 	ReceiveSnapshot(ctx context.Context, m *raftpb.Message, body io.Reader) error
 }
 

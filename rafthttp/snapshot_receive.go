@@ -33,6 +33,8 @@ func (t *Transport) takeSnapshot(in *inbound, c *conn) error {
 	if err := t.checkSnapshot(in, h); err != nil {
 		return err
 	}
+	unwatch := t.terms.add(h.msg.Term, in.end)
+	defer unwatch()
 	body := newSnapshotBody(c.in, h, sum, t.cfg.MaxSnapshotSize)
 	defer in.peer.snapshots.count(func(s *SnapshotStats) { s.ReceivedBytes += uint64(body.size) })
 	switch {

@@ -61,7 +61,9 @@ func (s *transfers) finish(err error) {
 	if err != nil {
 		s.counts.SendFailed++
 		s.counts.LastError = err
-		s.notBefore = time.Now().Add(s.backoff.after(err))
+		if !errors.Is(err, errOldTerm) {
+			s.notBefore = time.Now().Add(s.backoff.after(err))
+		}
 		return
 	}
 	s.backoff.reset()
@@ -105,13 +107,21 @@ func (t *Transport) startSnapshot(p *peer, m *raftpb.Message, body io.ReadCloser
 	if body == nil {
 		out.size = 0
 	}
+	unwatch := t.terms.add(m.Term, end)
 	t.running.Go(func() {
 		defer end(nil)
 		err := t.sendSnapshot(ctx, p, out)
+		unwatch()
 		if cause := context.Cause(ctx); err != nil && cause != nil {
 			err = cause
 		}
 		p.snapshots.finish(err)
+		if errors.Is(err, errOldTerm) {
+			// Report before logging: Raft would take a late report for that of the new term's transfer.
+			t.reports.snapshot(p.id, raft.SnapshotFailure)
+			t.cfg.Logger.Info("stopped sending a snapshot of an old term", "peer", p.id)
+			return
+		}
 		if err != nil {
 			level := slog.LevelWarn
 			if errors.Is(err, ErrTooLarge) {

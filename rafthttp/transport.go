@@ -25,6 +25,7 @@ type Transport struct {
 	cfg     Config
 	reports *reporter
 	log     *limitedLog
+	terms   *termWatch
 
 	// ctx ends when Stop is called.
 	ctx    context.Context
@@ -55,6 +56,7 @@ func New(cfg Config) (*Transport, error) {
 		cfg:     cfg,
 		reports: newReporter(cfg.Raft, cfg.OnRemoved),
 		log:     &limitedLog{log: cfg.Logger, lines: make(map[string]line)},
+		terms:   &termWatch{transfers: make(map[*watchedTransfer]bool)},
 		peers:   make(map[uint64]*peer),
 		inbound: make(map[inboundKey]*inbound),
 		refused: make(map[Reason]uint64),
@@ -148,7 +150,7 @@ func (t *Transport) Send(msgs []*raftpb.Message) {
 		return
 	}
 	for _, m := range msgs {
-		p, ok := t.receiver(m)
+		p, ok := t.route(m)
 		switch {
 		case !ok:
 		case m.Type == raftpb.MsgSnap:
@@ -162,7 +164,8 @@ func (t *Transport) Send(msgs []*raftpb.Message) {
 // SendSnapshot sends a snapshot over a separate connection: first m, of type MsgSnap, and then
 // body. It returns at once. Do not change m afterwards. The receiver passes body to its
 // SnapshotSink, and then m to Raft. Raft.ReportSnapshot reports the outcome, even if nothing was
-// sent. While a transfer runs, further transfers to the same member fail.
+// sent. While a transfer runs, further transfers to the same member fail. A transfer also fails
+// as soon as a message from or to this member shows that a later term has begun.
 //
 // size is the number of bytes in body, or -1 if unknown. If body has another size, the transfer
 // fails. body may be nil if m holds the whole state. Otherwise the Transport reads body and always
@@ -180,7 +183,7 @@ func (t *Transport) trySnapshot(m *raftpb.Message, body io.ReadCloser, size int6
 	if t.stopped {
 		return false
 	}
-	p, ok := t.receiver(m)
+	p, ok := t.route(m)
 	if !ok {
 		return false
 	}
@@ -191,15 +194,16 @@ func (t *Transport) trySnapshot(m *raftpb.Message, body io.ReadCloser, size int6
 	return t.startSnapshot(p, m, body, size)
 }
 
-// receiver returns the peer to which m is addressed. If m.To is not a peer, the method reports m.To
-// to Raft as unreachable.
-func (t *Transport) receiver(m *raftpb.Message) (*peer, bool) {
+// route returns the peer to which m is addressed. If m.To is not a peer, the method reports m.To
+// to Raft as unreachable. It also ends the snapshot transfers of terms before that of m.
+func (t *Transport) route(m *raftpb.Message) (*peer, bool) {
 	// m.From must be this member, except in a MsgTransferLeader: there it names the new leader.
 	ours := m.GetFrom() == t.cfg.ID || m.GetType() == raftpb.MsgTransferLeader
 	if m == nil || !ours || m.To == raft.None || m.To == t.cfg.ID {
 		t.droppedInvalid.Add(1)
 		return nil, false
 	}
+	t.terms.endBefore(senderTerm(m))
 	p, ok := t.peers[m.To]
 	if !ok {
 		t.droppedUnknown.Add(1)
