@@ -3,7 +3,6 @@ package replica_test
 import (
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -17,7 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/replica"
@@ -96,14 +94,8 @@ const coldCommand = 256 << 10
 
 // newColdLog lets host 3 miss so many large commands of each group. They are not in the cache of host 1.
 func newColdLog(t *testing.T, groups uint64, commands int, configure ...func(*replica.Config)) coldLog {
-	c := coldLog{hosts: newHosts(t, 3, append(configure, prefersHost1)...), disk: &hookedFS{}}
-	c.close(1)
-	require.NoError(t, c.Run(1, func(cfg replica.Config) (_ io.Closer, err error) {
-		c.disk.FS = disk.Of(cfg.Dir)
-		disk.Mount(cfg.Dir, c.disk)
-		c.hosts.hosts[1], err = replica.NewHost(cfg)
-		return c.hosts.hosts[1], err
-	}))
+	c := coldLog{hosts: newHosts(t, 3, append(configure, prefersHost1)...)}
+	c.disk = c.reopenHooked(1)
 	c.startEach(groups, 1, 2, 3)
 	c.addEach(groups, 3, 1)
 	for group := uint64(1); group <= groups; group++ {
@@ -250,6 +242,7 @@ func TestFetchIsAwaitedByClose(t *testing.T) {
 		go func() { closed <- c.hosts.hosts[1].Close() }()
 		time.Sleep(200 * tick)
 		require.Empty(t, closed)
+		c.add(3, 1, 3) // the others do not wait
 		release()
 		require.NoError(t, <-closed)
 	})

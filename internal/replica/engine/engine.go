@@ -52,7 +52,7 @@ type Engine struct {
 	fullAt                      uint64 // the tick at which that has last changed
 	allowance                   int    // while the log is full: the bytes of entries that are still accepted
 	anyFull                     bool   // another host has a full disk
-	fetchedAt                   uint64 // the tick of the last call of EntriesFetched
+	fetchQueue                  fetchQueue
 	// borrowers are the groups that may apply more at a time than the others (applying_limits.go).
 	borrowers []*Group
 	rareLines rareLines
@@ -95,6 +95,8 @@ type Config struct {
 	// Tick is the length of a tick. Warnings says what is wrong with the host, and may be nil.
 	Tick     time.Duration
 	Warnings func() []string
+	// Fetched counts the reads of old entries that have ended, for all workers of the host. It may be nil.
+	Fetched func() uint64
 	// Free returns the free bytes on the disk. It may be nil.
 	Free func() (bytes int64, known bool)
 	// Usage returns the figures of the host for a survey. It may be nil.
@@ -252,6 +254,7 @@ func (e *Engine) deliver(frames []wire.Frame) {
 
 func (e *Engine) tick() {
 	e.now++
+	e.tickFetches()
 	e.tickNeighbours()
 	e.tickTrips()
 	if e.now%ReleaseTicks == 0 {

@@ -49,7 +49,7 @@ func (g *Group) facts() *health.View {
 	}
 	v.Own.Committed = uint64(g.retention.total)
 	v.Own.Stored = s.Durable
-	v.Own.FetchedAt = e.fetchedAt
+	v.Own.ReadingFor = g.fetches.readingFor(e.fetchQueue.movedAt, e.now)
 	v.Own.Change = max(s.PendingConfIndex, g.writes.lastChange)
 	v.Own.Handed = g.applying.index
 	v.ListensSince = max(v.LeaderSince, g.rest.wokeAt)
@@ -72,7 +72,8 @@ func (g *Group) facts() *health.View {
 		v.Own.InFlight = max(v.Own.InFlight, p.InflightBytes)
 		if m := v.Member(p.ID); m != nil {
 			m.Match = p.Match
-			m.FetchingFor = g.fetches.waitOf(p, s.Term, e.now)
+			m.Next = p.Next
+			m.FetchingFor, m.Fetching = g.fetches.waitOf(p, s.Term, e.now)
 			m.NeedsSnapshot = p.PendingSnapshot != 0 || p.Next <= g.retention.begin.index
 		}
 	})

@@ -9,11 +9,12 @@ import (
 type rank int
 
 const (
-	rankNone     rank = iota // it cannot lead, or is about to stop
-	rankUnfit                // or it has not caught up
-	rankOutvoted             // it might spread a wrong state
-	rankImpaired             // or it is about to be replaced, or commands do not pass one of its links
-	rankDoubtful             // it is on probation, or one of its links fails
+	rankNone       rank = iota // it cannot lead, or is about to stop
+	rankUnfit                  // or it has not caught up
+	rankOutvoted               // it might spread a wrong state
+	rankUnreadable             // it can serve no follower that lags
+	rankImpaired               // or it is about to be replaced, or commands do not pass one of its links
+	rankDoubtful               // it is on probation, or one of its links fails
 	rankFit
 )
 
@@ -108,6 +109,8 @@ func rankBy(signs Signs, outvoted bool) rank {
 		return rankUnfit
 	case outvoted:
 		return rankOutvoted
+	case signs.Has(HangingRead):
+		return rankUnreadable
 	case signs.BarsLeading():
 		return rankImpaired
 	}

@@ -21,7 +21,7 @@ const (
 	slowTrips, slowTrip, farthestTrip = 3, round, stuckTicks
 	// stallTicks is long enough for a large query, or for an election with a split vote.
 	stallTicks = 2 * stuckTicks
-	// hangTicks is the time after which a write counts as hanging, however slow all disks are.
+	// hangTicks is the time after which a write or a read counts as hanging, however slow all disks are.
 	hangTicks = 5 * SilentTicks
 	// isolatedTicks is how long a leader that has stepped down stays unfit. As a follower, it may not meet its fault.
 	isolatedTicks = 2 * hangTicks

@@ -65,6 +65,7 @@ func (s *State) Observe(v *View) (a Actions) {
 func (s *State) ownSigns(v *View) Signs {
 	n, w := s.known(), &v.Own
 	return w.Failed |
+		s.readSigns(v) |
 		Writing.when(w.WritingFor >= round) |
 		Hanging.when(w.WritingFor >= hangTicks) |
 		SlowDisk.when(n.slower.hasLasted(stuckTicks, v.Now) && v.writesSlower()) |
@@ -117,9 +118,10 @@ func (s *State) observeOffice(v *View, a *Actions) {
 	o.pace = max(o.pace, v.Own.WritingFor)
 	o.commits.observe(v.Commit, v.Last, v.Now)
 	o.pending = o.commits.stuckFor(v.Now)
+	s.observeReads(v)
 	o.starved.observe(v.Commit < v.Last && v.margin(func(m *Member) bool { return s.awaitsEntries(v, m) }) >= 0, v.Now)
 	if o.starved.hasLasted(stuckTicks<<n.unconfirmed, v.Now) {
-		s.stepDown(Isolated, v.Now, a)
+		s.stepDown(Isolated|s.readSigns(v), v.Now, a)
 		n.isolatedAt = v.Now
 		n.unconfirmed = min(n.unconfirmed+1, mostDoublings)
 		n.confirmedBy = v.Own.Committed + max(v.Own.InFlight, leastStuck)
@@ -135,15 +137,7 @@ func (s *State) stepDown(cause Signs, now uint64, a *Actions) {
 // awaitsEntries reports whether a follower runs, and would store entries at once if they arrived.
 func (s *State) awaitsEntries(v *View, m *Member) bool {
 	busy := s.Signs(v, m).Has(Full|NoState|Writing) || m.Host.Receives || m.NeedsSnapshot || m.Host.Earlier
-	return m.Heard && !busy && !v.awaitsRead(m)
-}
-
-// awaitsRead reports whether a follower gets no entries because this leader is still reading them. Neither the follower
-// nor the network is then at fault. A short read explains no stall. Nor is a disk excused that delivers nothing
-// at all: another leader may be able to read the entries.
-func (v *View) awaitsRead(m *Member) bool {
-	hangs := m.FetchingFor >= hangTicks && v.Now >= v.Own.FetchedAt+hangTicks
-	return m.FetchingFor >= round && !hangs
+	return m.Heard && !busy && (!m.awaitsRead() || v.readBlocksHandover())
 }
 
 // HoldsBack reports whether this member must not campaign, because it has just stepped down. With the longest
@@ -174,7 +168,7 @@ func (s *State) observeMember(v *View, m *Member, a *Actions) {
 	case m.ID == v.Self:
 		r.publish(m, &r.own, own, v.Now, a)
 	case v.leads():
-		r.publish(m, &r.seen, s.judge(v, m, r), v.Now, a)
+		r.publish(m, &r.seen, r.withCause(s.judge(v, m, r), m, v.Now), v.Now, a)
 	}
 	if r.signs(v.Now).Has(Hanging | Isolated | NotStoring) {
 		m.Host.ailsUntil = v.Now + stuckTicks
@@ -201,7 +195,7 @@ func (s *State) judge(v *View, m *Member, r *record) Signs {
 	hadAllAlong := r.stored.index == 0 && (m.NeedsSnapshot || r.seen.valid(v.Now).Has(NotStoring))
 	unchanged := r.seen.valid(v.Now).Has(Fetching|NotStoring) && m.Match < v.Commit && (m.Match == r.stored.index || hadAllAlong)
 	r.stored.observe(m.Match, v.Last, v.Now)
-	if v.awaitsRead(m) {
+	if v.awaitsSlowRead(m) {
 		r.stored.excuse(v.Now)
 	}
 	// Unfit means worse than the others. They may have slow disks or links, too, or this leader may be the cause.
@@ -230,7 +224,7 @@ func (r *record) publish(m *Member, kept *report, signs Signs, now uint64, a *Ac
 		*kept = report{signs: signs, at: now}
 		a.Tell = append(a.Tell, Report{About: r.id, Signs: signs})
 	}
-	r.troubled.observe(signs&^(Silent|Deaf|Fetching|Behind|Writing|Arriving) != 0, now)
+	r.troubled.observe(signs&^(Silent|Deaf|Fetching|Behind|Unserved|Writing|Arriving) != 0, now)
 	due := r.troubled.hasLasted(hangTicks, now) // shorter troubles are usual after a restart
 	if due && !r.logged {
 		a.Log = append(a.Log, Report{About: r.id, Signs: r.signs(now) | Full.when(m.Host.Full)})

@@ -20,20 +20,20 @@ func TestObservingAHealthyGroupAllocatesNothing(t *testing.T) {
 }
 
 func TestAwaitsRead(t *testing.T) {
-	const now = 10 * hangTicks
 	for name, tt := range map[string]struct {
-		fetchingFor, fetchedAt uint64
-		want                   bool
+		fetchingFor, readingFor uint64
+		want                    bool
 	}{
-		"no read":                           {0, now, false},
-		"a short read":                      {round - 1, now, false},
-		"a long read":                       {round, 0, true},
-		"a long queue on a working disk":    {5 * hangTicks, now - hangTicks + 1, true},
-		"a disk that has ceased to deliver": {hangTicks, now - hangTicks, false},
+		"no read":                           {0, 0, false},
+		"a short read":                      {round - 1, round - 1, false},
+		"a long read":                       {round, round, true},
+		"a long queue on a working disk":    {5 * hangTicks, hangTicks - 1, true},
+		"a disk that has ceased to deliver": {hangTicks, hangTicks, false},
 	} {
-		v := View{Now: now, Own: Work{FetchedAt: tt.fetchedAt}}
-		m := &Member{ID: 2, Host: &Host{}, Heard: true, FetchingFor: tt.fetchingFor}
-		assert.Equal(t, tt.want, v.awaitsRead(m), name)
+		v := View{Own: Work{ReadingFor: tt.readingFor}}
+		m := &Member{ID: 2, Host: &Host{}, Heard: true, FetchingFor: tt.fetchingFor, Next: 1}
+		v.Voters, v.Members = []uint64{1, 2}, []Member{*m}
+		assert.Equal(t, tt.want, v.awaitsSlowRead(m), name)
 		assert.Equal(t, !tt.want, new(State).awaitsEntries(&v, m), "%s: whether the leader suspects its links", name)
 	}
 }

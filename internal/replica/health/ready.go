@@ -120,7 +120,7 @@ func (s *State) lags(v *View, excused Signs) string {
 	case signs.Has(Silent):
 		return "the leader receives no messages from this member"
 	case signs.Has(unfit | SlowMachine | Behind):
-		return "this member does not keep up: " + (signs &^ (NoSnapshot | SlowDisk.when(!signs.Has(NotStoring)))).Cause()
+		return "this member does not keep up: " + (signs &^ (NoSnapshot | fromReads.when(!signs.Has(Isolated)) | SlowDisk.when(!signs.Has(NotStoring)))).Cause()
 	case v.Leader == 0 && v.Now >= v.LeaderSince+forgetTicks:
 		return phrase.LongWithoutLeader
 	case v.Leader == 0 && (!s.arrival.arrived || v.Now >= v.LeaderSince+stallTicks || !v.mayElect()):

@@ -33,6 +33,8 @@ type notes struct {
 	confirmedBy uint64
 	// slower: its writes take much longer than those of the others.
 	slower spell
+	// heldUp is the entry whose commit has waited too long for the reads of this member, or 0.
+	heldUp uint64
 	office office
 	brake  brake
 }
@@ -45,6 +47,8 @@ type office struct {
 	pace, pending uint64
 	// starved: nothing is committed, although a majority of the others has no reason not to store it.
 	starved spell
+	// reading: the next commit needs a follower for which this leader is reading old entries.
+	reading spell
 	// heir is the target of the last handover. No other begins before the tick pauseUntil.
 	heir, pauseUntil uint64
 }
@@ -206,7 +210,7 @@ func (s *State) Signs(v *View, m *Member) Signs {
 		signs |= Silent
 	}
 	if v.leads() { // it need not wait for the next observation
-		signs &^= (Silent | Deaf).when(m.Heard && !m.Down) | (Fetching | NotStoring | Behind).when(m.Match == v.Last)
+		signs &^= (Silent | Deaf).when(m.Heard && !m.Down) | (Fetching | NotStoring | Behind | Unserved).when(m.Match == v.Last)
 	}
 	if m.ID == v.Leader { // the slow links of a follower delay no other member
 		signs |= v.linkSign(m)

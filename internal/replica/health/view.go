@@ -33,10 +33,11 @@ type Member struct {
 	// Heard: it was heard within an election timeout, at the tick HeardAt, and does not miss this host. A follower hears only its leader, and no member itself.
 	Heard   bool
 	HeardAt uint64
-	// Only a leader knows how far the member has stored the log, and whether it needs a snapshot.
-	Match         uint64
+	// Only a leader knows how far the member has stored the log, which entry it gets next, and whether it needs a snapshot.
+	Match, Next   uint64
 	NeedsSnapshot bool
-	// FetchingFor is how long this leader has waited for its own disk to read the member's next entries.
+	// Fetching: this leader waits for its own disk to read the member's next entries. FetchingFor is the age of that request.
+	Fetching    bool
 	FetchingFor uint64
 
 	// The remaining fields are set only to answer people, because equal inputs of an engine may give other values.
@@ -53,8 +54,9 @@ type Work struct {
 	SlowWrites int
 	// Stored is the last durable entry of its log.
 	Stored uint64
-	// FetchedAt is the tick at which the disk last delivered old entries, for any group of this worker.
-	FetchedAt uint64
+	// ReadingFor is how long a read of old entries has run, or has waited in a queue that does not move. It may be
+	// from an earlier term.
+	ReadingFor uint64
 	// Change is the last entry that may change the members. The View includes the changes up to the entry Handed.
 	Change, Handed uint64
 	// Committed counts the bytes of committed entries. InFlight is the most that a follower has not acknowledged.

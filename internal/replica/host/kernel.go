@@ -161,6 +161,7 @@ func (k *Kernel) Attach(driver Driver, network Network, batches LogWriter, engin
 	engines.Dirs = k.identity.DirOf
 	engines.Dialable = k.cfg.isDialable
 	engines.Received = network.Received
+	engines.Fetched = k.fetchPool.ended.Load
 	engines.Rests = k.cfg.Quiesce
 	engines.Many = k.many
 	engines.Load = &k.load

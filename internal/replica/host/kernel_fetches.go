@@ -3,6 +3,7 @@ package host
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/engine"
@@ -50,6 +51,7 @@ func (w *Worker) queueFetches(fetches []engine.EntryFetch) {
 
 func (k *Kernel) beginFetches() {
 	for f := k.fetchPool.take(); f != nil; f = k.fetchPool.take() {
+		f.worker.Event(func(e *engine.Engine) { e.FetchBegan(f.fetch) })
 		k.driver.FetchEntries(f)
 	}
 }
@@ -58,6 +60,7 @@ func (k *Kernel) beginFetches() {
 // only one read at a time, so a member whose reads hang leaves the other places free.
 type fetchPool struct {
 	places int
+	ended  atomic.Uint64 // counts the reads
 
 	mu      sync.Mutex
 	waiting []*EntryFetch
@@ -104,6 +107,7 @@ func (p *fetchPool) finished(f *EntryFetch, size int) {
 	defer p.mu.Unlock()
 	p.reading = slices.DeleteFunc(p.reading, func(r *Runner) bool { return r == f.runner })
 	p.fetched += size
+	p.ended.Add(1)
 }
 
 // delivered is called when an engine has taken a result of this size.
