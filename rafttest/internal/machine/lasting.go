@@ -28,6 +28,9 @@ const (
 	faultFar      = "far"            // packets from and to the host take X steps more, and some must be sent again
 )
 
+// With faultReads, no read of old entries ends. Only trialReads causes it.
+const faultReads = "stuck-reads"
+
 var lastingKinds = []string{
 	faultDown, faultStuck, faultSlow, faultAllSlow, faultFull, faultMachine, faultSnapshot, faultFiles,
 	faultLargeIn, faultLargeOut, faultLarge, faultFlap, faultApart, faultHidden, faultFar,

@@ -96,6 +96,11 @@ func (t *Test) Simulate(seed uint64) *Broken {
 			return f
 		}
 	}
+	if seed%readsEvery == 4 {
+		if f := t.run(newReadsPlan(seed)); f != nil {
+			return f
+		}
+	}
 	if seed%rotEvery == 5 {
 		if f := t.run(newRotPlan(seed)); f != nil {
 			return f

@@ -27,7 +27,7 @@ func (r *machineRun) read(h *machineHost) {
 		readAt := r.now + r.readDelay(h, uint64(i), beforeSalt)
 		h.reads = append(h.reads, &slowRead{fetch: f, readAt: readAt, endsAt: readAt + r.readDelay(h, uint64(i), afterSalt)})
 	}
-	if h.suffers(faultStuck) != nil {
+	if h.suffers(faultStuck, faultReads) != nil {
 		return
 	}
 	for _, s := range h.reads {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 )
 
 func TestSlowReadsEndLateAndOutOfOrder(t *testing.T) {
@@ -39,5 +40,20 @@ func TestSlowReadsEndLateAndOutOfOrder(t *testing.T) {
 			r.playEvents(step, r.performEvent)
 		}))
 		t.Logf("seed %d: late: %t, reordered: %t", seed, late, reordered)
+	}
+}
+
+func TestReadsThatNeverEndAreLeftToAnotherLeader(t *testing.T) {
+	race.Skip(t)
+	inMemory, err := NewTest[*sum, int, int](func(string) *sum { return &sum{} }, t.TempDir())
+	require.NoError(t, err)
+	onDisk, err := NewTest[*sumOnDisk, int, int](openSum, t.TempDir())
+	require.NoError(t, err)
+	for seed := range tier.Size[uint64](4, 200) {
+		test := []*Test{inMemory, inMemory, onDisk}[seed%3]
+		test.Command = func(r *rand.Rand) any { return r.IntN(1000) }
+		f, err := test.Repeat(newReadsPlan(seed).text(nil))
+		require.NoError(t, err)
+		require.Nil(t, f)
 	}
 }

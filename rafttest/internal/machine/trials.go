@@ -99,6 +99,8 @@ func (r *trialsRun) try(g *machineGroup, e machineEvent) {
 		r.tryJob(g, e)
 	case trialDrain:
 		r.tryDrain(g, e)
+	case trialReads:
+		r.tryReads(g, e)
 	case trialStop:
 		r.tryStop(g, e)
 	case trialSpare:

@@ -19,11 +19,12 @@ const (
 	trialShared  = "try-shared"  // all voters get the same fault
 	trialJob     = "try-job"     // a fault follows the leader
 	trialDrain   = "try-drain"   // all voters want to stop, and a stop takes time
+	trialReads   = "try-reads"   // followers return to a leader whose reads hang. Of five voters, another one stops if X is odd
 )
 
 var dayKinds = []string{trialPeak, trialShared, trialJob, trialDrain}
 
-var trialKinds = append([]string{trialStop, trialSpare, trialRemove, trialAdd, trialRestore, trialRoll, trialMend}, dayKinds...)
+var trialKinds = append([]string{trialStop, trialSpare, trialRemove, trialAdd, trialRestore, trialRoll, trialMend, trialReads}, dayKinds...)
 
 const (
 	// One in trialsEvery seeds has a run of trials.
