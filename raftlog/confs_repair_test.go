@@ -22,7 +22,7 @@ func (s correctedStorage) InitialState() (*raftpb.HardState, *raftpb.ConfState, 
 	return hard, s.conf, err
 }
 
-// The steps are those of "Repair a stored ConfState" in docs/upgrading.md.
+// The steps are those of "Repair a stored ConfState" in docs/upgrading.md, on a follower, which sends no snapshot.
 func TestANewSnapshotRepairsAStoredConfState(t *testing.T) {
 	right := &raftpb.ConfState{Voters: []uint64{1, 2, 3, 4, 5}}
 	outdated := &raftpb.ConfState{Voters: []uint64{1, 2, 3}}
