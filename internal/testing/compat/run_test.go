@@ -18,7 +18,7 @@ import (
 // The modes of a run, as settings of the environment.
 const (
 	reporting = "RAFTTEST_REPORT=1"
-	quick     = "RAFTTEST_LONG="
+	quick     = "RAFTTEST_LONG=ci"
 	full      = "RAFTTEST_LONG=1"
 )
 
