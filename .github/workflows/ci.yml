@@ -1,4 +1,4 @@
-# Runs .ci/run on each change, and the parts of .ci/long each night or on demand.
+# Runs .ci/run on each pull request and tag, .ci/release on main, and the parts of .ci/long each night or on demand.
 # Repeats the new and changed tests of a pull request.
 # Checks the pins on main and at each release.
 name: CI
@@ -17,7 +17,7 @@ permissions:
 
 jobs:
   run:
-    if: github.event_name == 'push' || github.event_name == 'pull_request'
+    if: startsWith(github.ref, 'refs/tags/') || github.event_name == 'pull_request'
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
@@ -32,6 +32,23 @@ jobs:
       - name: Let tests mount disks and make networks in namespaces of their own
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run
+
+  release:
+    if: github.event_name == 'push' && github.ref == 'refs/heads/main'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the checks build released commits
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache-dependency-path: "**/go.sum"
+      - name: Let tests mount disks and make networks in namespaces of their own
+        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - run: .ci/release
 
   # A pull request cannot pin its own commit, because a squash replaces that commit.
   pins:

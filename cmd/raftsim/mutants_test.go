@@ -143,7 +143,7 @@ func TestMutantsMatchTheirPage(t *testing.T) {
 }
 
 func TestMutantsKillOnlyBrokenCopy(t *testing.T) {
-	tier.Long(t)
+	tier.Nightly(t)
 	status, stdout, stderr := program(t, "mutants", "-only", "3a,371", "-control", "20", "-seeds", "1000", "-json")
 	require.Equal(t, exitPass, status, stderr)
 	var table killTable

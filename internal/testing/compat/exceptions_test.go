@@ -159,7 +159,7 @@ func TestExceptionsAreWellFormed(t *testing.T) {
 }
 
 func TestRewordingsMustBeNeeded(t *testing.T) {
-	tier.Long(t)
+	tier.Nightly(t)
 	tr := sample(t, `t.Run("b", (*testing.T).Fail); t.Run("c", func(t *testing.T) { t.Log("old") })`)
 	const reason = "wording: why"
 	needed := []exception{{test: "TestA/b", reason: reason, from: "Fail", to: "Helper"}}
@@ -171,7 +171,7 @@ func TestRewordingsMustBeNeeded(t *testing.T) {
 }
 
 func TestExceptionsMustBeNeeded(t *testing.T) {
-	tier.Long(t)
+	tier.Nightly(t)
 	tr := sample(t, `t.Run("b", (*testing.T).Fail); t.Run("bb", (*testing.T).Gone); t.Run("c", (*testing.T).Helper)`)
 	write(t, tr.path("p", "b_test.go"), "package p_test; var _ = gone")
 	needed := []exception{{test: "b_test.go"}, {test: "TestA/b"}, {test: "TestA/bb", from: "Gone", to: "Helper"}}

@@ -133,7 +133,7 @@ func sample(t *testing.T, body string) tree {
 }
 
 func TestRunShowsHowTestsHaveEnded(t *testing.T) {
-	tier.Long(t)
+	tier.Nightly(t)
 	for body, want := range map[string]struct {
 		complete bool
 		leaves   []string

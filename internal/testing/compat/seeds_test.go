@@ -126,7 +126,7 @@ func (r run) score(t *testing.T, seed string) float64 {
 }
 
 func TestOnlyRepeatedLossesCount(t *testing.T) {
-	tier.Long(t)
+	tier.Nightly(t)
 	scoring := func(scores string) tree {
 		tr := sample(t, `for seed, scores := range map[string][]string{`+scores+`} {
 			t.Run(seed, func(t *testing.T) { t.Attr("score", scores[min(luck, len(scores)-1)]) }) }`)

@@ -46,7 +46,7 @@ func TestCombine(t *testing.T) {
 	require.Equal(t, []string{"one body", "two bodies"}, slices.Sorted(maps.Keys(env)))
 
 	t.Run("the environment selects the mutant", func(t *testing.T) {
-		tier.Long(t)
+		tier.Nightly(t)
 		binary, err := mutants.Build(t.Context(), tree, combined, t.TempDir(), "a.go")
 		require.NoError(t, err)
 		for entry, want := range map[string]string{mutants.Off: "13", env["one body"]: "7", env["two bodies"]: "40"} {

@@ -93,7 +93,7 @@ func TestOverlayNeedsUniqueText(t *testing.T) {
 }
 
 func TestBuildErrorNamesMutant(t *testing.T) {
-	tier.Long(t)
+	tier.Nightly(t)
 	m := mutants.Mutant{Name: "x", File: "status.go", Old: `return "follower"`, New: `return undeclared`}
 	_, err := mutants.Build(t.Context(), root, m, t.TempDir(), ".")
 	assert.ErrorContains(t, err, "x: building .")

@@ -12,11 +12,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/ci"
+	"github.com/raft/raft/internal/testing/tier"
 )
 
 // Source returns a temporary directory with all files of a commit. It needs git, and the history of the repository.
+// A test that asks for another commit than the last release's is a nightly one.
 func Source(t *testing.T, commit string) (dir string) {
 	t.Helper()
+	if commit != Last().Commit {
+		tier.Nightly(t)
+	}
 	root, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
 	if err != nil {
 		ci.Missing(t, "git finds no repository: ", err)
