@@ -2,7 +2,6 @@ package raftsql_test
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -16,7 +15,7 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-// wayOut is a column of the table in the manual.
+// wayOut is how a cluster gets its data back.
 type wayOut int
 
 const (
@@ -53,13 +52,15 @@ func TestTargetedCorruption(t *testing.T) {
 			})
 		})
 	}
-	t.Log(table)
-	manual, err := os.ReadFile("../docs/figures-costs.md")
-	require.NoError(t, err)
-	for logs, ways := range table {
-		row := fmt.Sprintf("| %d | %d | %d | %d | %d |", logs, ways[byItself], ways[byRecovery], ways[bySalvage], ways[withStatedLoss])
-		require.True(t, ran < cases || strings.Contains(string(manual), row), "the manual lacks the row %s", row)
+	if ran < cases {
+		return
 	}
+	require.Equal(t, [4][waysOut]int{
+		0: {byItself: 25, bySalvage: 1},
+		1: {byItself: 48, bySalvage: 6},
+		2: {byRecovery: 24, bySalvage: 12},
+		3: {bySalvage: 7, withStatedLoss: 1},
+	}, table)
 }
 
 func (c *ruin) corrupt(kinds []string) (logs int) {

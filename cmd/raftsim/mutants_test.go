@@ -2,10 +2,7 @@ package main
 
 import (
 	"encoding/json"
-	"fmt"
 	"os"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -114,32 +111,6 @@ func TestMutantsAreListedWithoutSource(t *testing.T) {
 	var list copyList
 	require.NoError(t, json.Unmarshal([]byte(stdout), &list))
 	assert.Equal(t, copyList{describeCopy(m)}, list)
-}
-
-// If this test fails, run the copies that have changed, and put their results on the page.
-func TestMutantsMatchTheirPage(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "develop", "kill-table.md"))
-	require.NoError(t, err)
-	page := string(text)
-
-	survivors := map[bool]int{} // by HeldOut
-	for _, row := range regexp.MustCompile("(?m)^\\| (\\w+) `(.+?)` \\|").FindAllStringSubmatch(page, -1) {
-		m, _ := mutants.ByName(row[1])
-		assert.Equal(t, m.Name, row[2], "survivor %s", row[1])
-		assert.True(t, m.KnownSurvivor(), "survivor %s", row[1])
-		survivors[m.HeldOut()]++
-	}
-	for _, m := range mutants.All() {
-		if m.KnownSurvivor() {
-			assert.True(t, m.HeldOut() && strings.Contains(page, "| "+m.Number+" `"), "survivor %s must be held out, and on the page", m.Number)
-		}
-	}
-	for heldOut, title := range map[bool]string{false: "that the checks were made for", true: "held out"} {
-		chosen, err := chooseMutants("", heldOut, false)
-		require.NoError(t, err)
-		row := fmt.Sprintf("| %s | %d | %d |", title, len(chosen), len(chosen)-survivors[heldOut])
-		assert.True(t, strings.Contains(page, row), "docs/develop/kill-table.md lacks the row %q", row)
-	}
 }
 
 func TestMutantsKillOnlyBrokenCopy(t *testing.T) {

@@ -42,6 +42,7 @@ func TestMutantsAreDescribed(t *testing.T) {
 			assert.NotEmpty(t, m.Expected)
 			assert.Subset(t, rules, m.Expected)
 			assert.NotEmpty(t, m.Replacements())
+			assert.True(t, m.HeldOut() || !m.KnownSurvivor(), "only a held-out mutant may survive")
 
 			// Names and numbers are unique.
 			for _, name := range []string{m.Name, m.Number} {

@@ -2,12 +2,6 @@ package explore
 
 import (
 	"flag"
-	"fmt"
-	"os"
-	"reflect"
-	"regexp"
-	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -16,10 +10,7 @@ import (
 	"github.com/raft/raft/internal/testing/tier"
 )
 
-var (
-	large   = flag.Bool("large", false, "explore the large models")
-	rewrite = flag.Bool("rewrite", false, "write the table of models into the manual")
-)
+var large = flag.Bool("large", false, "explore the large models")
 
 // statesOf is the expected number of states of each model. If a change of the protocol changes
 // these numbers, check that this was intended.
@@ -88,57 +79,4 @@ func TestOpeningsArePlayedInFull(t *testing.T) {
 		assert.Empty(t, x.skipped, m.Name)
 		assert.Nil(t, x.start.Violation, m.Name)
 	}
-}
-
-func describeBounds(m Model) string {
-	var bounds []string
-	add := func(name string, limit int) {
-		if limit == Many {
-			bounds = append(bounds, name+"=many")
-		} else if limit > 0 {
-			bounds = append(bounds, fmt.Sprint(name, "=", limit))
-		}
-	}
-	for field, limit := range reflect.ValueOf(m.Budget).Fields() {
-		add(strings.ToLower(field.Name), int(limit.Int()))
-	}
-	add("ticks", m.Ticks)
-	add("hooks", m.hookCalls)
-	return strings.Join(bounds, ", ")
-}
-
-func withCommas(n uint64) string {
-	if n < 1000 {
-		return strconv.FormatUint(n, 10)
-	}
-	return fmt.Sprintf("%s,%03d", withCommas(n/1000), n%1000)
-}
-
-func tableOfModels() string {
-	table := "| model | members | bounds | states |\n|---|--:|---|--:|\n"
-	for _, m := range append(replicaModels(), generalModels()...) {
-		states := statesOf[m.Name]
-		if m.large != (Budget{}) {
-			m.Budget, states = m.large, statesOfLarge[m.Name]
-		}
-		table += fmt.Sprintf("| `%s` | %d | %s | %s |\n", m.Name, m.Setup.Members+m.Joiners, describeBounds(m), withCommas(states))
-	}
-	var sum uint64
-	for _, m := range proofModels() {
-		sum += statesOf[m.Name]
-	}
-	return table + fmt.Sprintf("| %d models for single conditions | | | %s |\n", len(proofModels()), withCommas(sum))
-}
-
-func TestManualListsTheModels(t *testing.T) {
-	const path = "../../../docs/develop/models.md"
-	data, err := os.ReadFile(path)
-	require.NoError(t, err)
-	page := strings.ReplaceAll(string(data), "\r\n", "\n")
-	table := regexp.MustCompile(`(?m)^\| model \|.*\n(\|.*\n)*`)
-	if *rewrite {
-		page = table.ReplaceAllLiteralString(page, tableOfModels())
-		require.NoError(t, os.WriteFile(path, []byte(page), 0o644))
-	}
-	assert.Equal(t, tableOfModels(), table.FindString(page), "run this test with -rewrite")
 }
