@@ -16,6 +16,11 @@ var errOldTerm = errors.New("rafthttp: a new term began during the snapshot tran
 type termWatch struct {
 	// count is len(transfers). It saves each message the lock while no transfer runs.
 	count atomic.Int64
+	// sent is the highest senderTerm in all calls of Send so far.
+	sent atomic.Uint64
+	// unordered is set once a term has gone on after a later one, for example because a program sends
+	// for several Raft groups. Then a later term says nothing about a transfer.
+	unordered atomic.Bool
 
 	mu        sync.Mutex
 	transfers map[*watchedTransfer]bool
@@ -41,9 +46,30 @@ func (w *termWatch) add(term uint64, end context.CancelCauseFunc) (remove func()
 	}
 }
 
+// noteSent records the terms of one call of Send. It compares them only with earlier calls, because
+// terms may fall within a Ready. Only heartbeats and their responses show that a term goes on: a
+// program may delay other messages, for example while it builds a snapshot.
+func (w *termWatch) noteSent(msgs []*raftpb.Message) {
+	before := w.sent.Load()
+	highest := before
+	for _, m := range msgs {
+		if m.GetTerm() == 0 {
+			continue
+		}
+		isHeartbeat := m.Type == raftpb.MsgHeartbeat || m.Type == raftpb.MsgHeartbeatResp
+		if isHeartbeat && m.Term < before {
+			w.unordered.Store(true)
+		}
+		highest = max(highest, senderTerm(m))
+	}
+	if highest > before {
+		w.sent.CompareAndSwap(before, highest) // if a concurrent call wins, the term's next message raises it
+	}
+}
+
 // endBefore ends the transfers of earlier terms. A snapshot without a term goes on.
 func (w *termWatch) endBefore(term uint64) {
-	if w.count.Load() == 0 {
+	if w.count.Load() == 0 || w.unordered.Load() {
 		return
 	}
 	w.mu.Lock()
