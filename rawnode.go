@@ -31,6 +31,16 @@ const (
 //
 // After a fatal error (from the Storage, or ErrDataLoss), the member has stopped: its methods do
 // nothing, and return this error.
+//
+// Most callers need only the first two groups of methods:
+//   - The loop: Bootstrap, Tick, TickN, Step, HasReady, Ready, ApplyConfChange, Advance,
+//     ReportSnapshot, ReportUnreachable.
+//   - Requests: Propose, ProposeIn, ProposeConfChange, ProposeConfChangeIn, ReadIndex,
+//     TransferLeader, Campaign, Status.
+//   - Work in the background: AckAppend, AckApply, TakeFetches, Fetched.
+//   - Many groups in one process: Skip, NeedsAckAppend, TakeAcks, ReleaseMemory, ForgetLeader,
+//     BasicStatus, WithProgress, Term.
+//   - Model checkers: Clone, AppendState, CheckInvariants.
 type RawNode struct {
 	raft *raft
 }
