@@ -117,6 +117,18 @@ func (r *raft) skip(late int) {
 	r.advanceClock(late)
 }
 
+// skipUnknownTime assumes the worst for leases: a leader's lease has expired, but a follower's
+// promise has only just begun.
+func (r *raft) skipUnknownTime() {
+	if !r.cfg.LeaseReads {
+		return
+	}
+	if r.clock.now < r.clock.noVoteUntil {
+		r.clock.noVoteUntil = r.clock.now + uint64(r.cfg.ElectionTick)
+	}
+	r.skip(r.cfg.ElectionTick)
+}
+
 // tickN counts n ticks at once, for a caller that was late. Messages that arrived during these
 // ticks may still be undelivered, and could prevent a timeout. So if a timeout expires during these
 // ticks, tickN defers it to the next tick: no election starts now, and no leader steps down.

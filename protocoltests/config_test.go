@@ -162,7 +162,7 @@ func TestConfigErrors(t *testing.T) {
 func TestConfigFields(t *testing.T) {
 	known := `ID Storage Applied ElectionTick HeartbeatTick MaxSizePerMsg MaxCommittedSizePerReady MaxUncommittedSize
 		MaxProposalSize MaxInflightMsgs MaxInflightBytes MaxPendingReads LeaseReads LeaseDriftTicks DisablePreVote DisableCheckQuorum
-		DisableStepDownOnRemoval DisableProposalForwarding FollowerCommit BackgroundFetch Rand Yield Logger`
+		DisableStepDownOnRemoval DisableProposalForwarding FollowerCommit BackgroundFetch Rand Yield CurrentTick Logger`
 	typ := reflect.TypeFor[raft.Config]()
 	var fields []string
 	for i := range typ.NumField() {
