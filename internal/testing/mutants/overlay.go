@@ -76,12 +76,18 @@ func (m Mutant) apply(root string) (map[string]string, error) {
 // in root. All files are written to dir, which must exist and must not be below root. Build returns
 // the path of the program.
 func Build(ctx context.Context, root string, m Mutant, dir, pkg string) (binary string, err error) {
+	return compile(ctx, root, m, dir, pkg, "build")
+}
+
+// compile is Build with any go command that writes a program.
+func compile(ctx context.Context, root string, m Mutant, dir, pkg string, command ...string) (binary string, err error) {
 	overlay, err := Overlay(root, m, dir)
 	if err != nil {
 		return "", err
 	}
 	binary = filepath.Join(filepath.Dir(overlay), "mutant.exe")
-	cmd := exec.CommandContext(ctx, "go", "build", "-overlay="+overlay, "-ldflags=-s -w", "-o", binary, pkg)
+	cmd := exec.CommandContext(ctx, "go", command...)
+	cmd.Args = append(cmd.Args, "-overlay="+overlay, "-ldflags=-s -w", "-o", binary, pkg)
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("mutants: %s: building %s: %w\n%s", m.Name, pkg, err, out)

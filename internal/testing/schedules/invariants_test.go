@@ -30,17 +30,19 @@ func TestEachInvariantHasAMutantThatOnlyItDetects(t *testing.T) {
 	require.Len(t, switches, len(each))
 	simulator, err := mutants.Build(t.Context(), root, combined, t.TempDir(), "./cmd/raftsim")
 	require.NoError(t, err)
+	simulate := func(mutantSwitch string) (string, error) {
+		cmd := exec.CommandContext(t.Context(), simulator, "run", "-machine", "-seeds=1-50", "-shrink=0", "-out="+os.DevNull)
+		cmd.Env = append(os.Environ(), mutantSwitch)
+		out, err := cmd.CombinedOutput()
+		return string(out), err
+	}
+	out, err := simulate(mutants.Off)
+	require.NoError(t, err, "without a mutant:\n%s", out)
 	for check, number := range mutantOf {
 		t.Run(check, func(t *testing.T) {
-			simulate := func(mutant string) (string, error) {
-				cmd := exec.CommandContext(t.Context(), simulator, "run", "-machine", "-seeds=1-50", "-shrink=0", "-out="+os.DevNull)
-				cmd.Env = append(os.Environ(), switches[mutant])
-				out, err := cmd.CombinedOutput()
-				return string(out), err
-			}
-			out, _ := simulate(number)
+			out, _ := simulate(switches[number])
 			require.Contains(t, out, "engine: broken invariant")
-			out, err := simulate("without " + check)
+			out, err := simulate(switches["without "+check])
 			require.NoError(t, err, out)
 		})
 	}

@@ -3,9 +3,6 @@ package schedules
 import (
 	"flag"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -75,7 +72,7 @@ func TestSchedulesPass(t *testing.T) {
 }
 
 func TestSchedulesHaveMutants(t *testing.T) {
-	_, switches := combine()
+	_, switches := mutants.Combine(root, allMutants())
 	for _, s := range all {
 		t.Run(s.name, func(t *testing.T) {
 			require.NotEmpty(t, s.breaks)
@@ -92,15 +89,17 @@ func TestSchedulesFailWithoutTheirFixes(t *testing.T) {
 	if !*withMutants {
 		t.Skip("pass -mutants to run it")
 	}
-	combined, switches := combine()
-	program := buildTests(t, combined)
+	tests := mutants.NewTests(root, t.TempDir(), allMutants())
 	for _, s := range all {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			out, err := s.runIn(t, program, switches[s.name], 0)
-			if err == nil {
+			require.NoError(t, tests.Control(t.Context(), s.selection(0)))
+			out, passed, err := tests.Run(t.Context(), s.mutant(), s.selection(0))
+			require.NoError(t, err)
+			if passed {
 				const seeds = 500
-				out, _ = s.runIn(t, program, switches[s.name], seeds)
+				out, _, err = tests.Run(t.Context(), s.mutant(), s.selection(seeds))
+				require.NoError(t, err)
 				t.Fatalf("The schedule passes without its fix. With the seeds up to %d, the result is:\n%s", seeds, out)
 			}
 			require.Contains(t, out, ": "+s.breaks+", in seed ")
@@ -109,31 +108,18 @@ func TestSchedulesFailWithoutTheirFixes(t *testing.T) {
 	}
 }
 
-// combine returns one mutant that holds all, and for each name the entry of the environment that turns it on.
-func combine() (combined mutants.Mutant, switches map[string]string) {
-	var each []mutants.Mutant
+func allMutants() (each []mutants.Mutant) {
 	for _, s := range all {
 		each = append(each, s.mutant())
 	}
-	return mutants.Combine(root, each)
+	return each
 }
 
-// buildTests compiles the tests of this package with a mutant.
-func buildTests(t *testing.T, m mutants.Mutant) (program string) {
-	dir := t.TempDir()
-	overlay, err := mutants.Overlay(root, m, dir)
-	require.NoError(t, err)
-	program = filepath.Join(dir, "mutant.exe")
-	out, err := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay="+overlay, "-o", program).CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	return program
-}
-
-// runIn runs the schedule in a program from buildTests.
-func (s saved) runIn(t *testing.T, program, mutantSwitch string, seeds int) (output string, err error) {
-	only := "-test.run=^TestSchedulesPass$/^" + regexp.QuoteMeta(s.name) + "$"
-	cmd := exec.CommandContext(t.Context(), program, only, fmt.Sprint("-seeds=", seeds))
-	cmd.Env = append(os.Environ(), mutantSwitch)
-	out, err := cmd.CombinedOutput()
-	return string(out), err
+// selection selects the test of this schedule, with so many other seeds.
+func (s saved) selection(seeds int) mutants.Selection {
+	return mutants.Selection{
+		Package: "internal/testing/schedules",
+		Pattern: "^TestSchedulesPass$/^" + regexp.QuoteMeta(s.name) + "$",
+		Flag:    fmt.Sprint("-seeds=", seeds),
+	}
 }
