@@ -131,8 +131,12 @@ type Config struct {
 	// an incoming connection, the connection state cs may then hold no certificate, or an unverified one.
 	VerifyPeer func(id uint64, cs tls.ConnectionState) error
 
-	// DialContext opens connections to peers. It must not add TLS: the Transport does that itself if
-	// Config.TLS is set. Default: a net.Dialer.
+	// DialContext opens connections to peers. If Config.TLS is set, the Transport adds TLS to them.
+	// Default: a net.Dialer.
+	//
+	// If TLS ends at a proxy in front of each member, use the DialContext of a tls.Dialer, leave Config.TLS
+	// nil, and use http URLs with the proxy's port. The proxy must then verify its clients
+	// (docs/core/rafthttp.md).
 	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	// Logger logs at three levels. Default: no logging.
@@ -194,7 +198,7 @@ type Config struct {
 	//
 	// With the default timeouts, links down to 4 kB/s work. A peer of version 0.10 or older does not report
 	// that it reads, so the connection must accept 8 KiB within WriteTimeout. If such a peer is behind a slow
-	// link and a proxy with large buffers, raise WriteTimeout.
+	// link and a proxy that has large buffers or ends TLS, raise WriteTimeout.
 	WriteTimeout time.Duration
 
 	// PingInterval is the time between the pings that each side of a connection sends. Default 1 s.

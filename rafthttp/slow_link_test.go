@@ -99,6 +99,7 @@ func newPresent(cfg Config) (anyTransport, error) { return New(cfg) }
 type slowLink struct {
 	rate, buffer, burst int
 	secure              bool
+	dialerTLS           bool          // DialContext adds TLS, as for a proxy that ends it
 	writeTimeout        time.Duration // of the sender only
 }
 
@@ -108,6 +109,12 @@ var slowLinks = []slowLink{
 	{rate: 2000, buffer: 256 << 10, secure: true}, // another stream takes half of 4 kB/s
 	{rate: 100_000, buffer: 256 << 10, writeTimeout: time.Second / 2},
 	{rate: 4000, buffer: 64 << 10, writeTimeout: time.Minute},
+}
+
+// dialerTLSLinks also work with a receiver that sends no progress reports.
+var dialerTLSLinks = []slowLink{
+	{rate: 4000, buffer: 64 << 10, dialerTLS: true},
+	{rate: 2000, buffer: 256 << 10, dialerTLS: true, writeTimeout: time.Minute},
 }
 
 // connect returns member 1 and its Raft. Member 2 passes its messages to the Raft to.
@@ -128,6 +135,11 @@ func (l slowLink) connect(t *testing.T, newSender, newReceiver constructor, to *
 		cfg.TLS = ca.client(1)
 		url, listener = "https://127.0.0.1", tls.NewListener(pipes, ca.server(2))
 	}
+	if l.dialerTLS {
+		ca := newPKI(t)
+		addTLSToDialer(&cfg, ca.client(1))
+		listener = tls.NewListener(pipes, ca.server(2))
+	}
 	a, err := newSender(cfg)
 	require.NoError(t, err)
 	b, err := newReceiver(Config{ID: 2, ClusterID: testCluster, Raft: to, DialContext: new(pipeNet).dial})
@@ -144,6 +156,18 @@ func (l slowLink) connect(t *testing.T, newSender, newReceiver constructor, to *
 	require.NoError(t, a.AddPeer(2, url))
 	wait(DefaultDialTimeout)
 	return a, from
+}
+
+func addTLSToDialer(cfg *Config, client *tls.Config) {
+	client.ServerName = "127.0.0.1"
+	dial := cfg.DialContext
+	cfg.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		c, err := dial(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return tls.Client(c, client), nil
+	}
 }
 
 func runVirtual(t *testing.T, name string, test func(*testing.T)) {
@@ -186,6 +210,13 @@ func testLinks(t *testing.T, newSender, newReceiver constructor, links ...slowLi
 func TestSlowLink(t *testing.T) {
 	testLinks(t, newPresent, newPresent, slowLinks...)
 	testLinks(t, newPresent, newPresent, slowLink{rate: 4000, buffer: 256 << 10, burst: 128 << 10})
+}
+
+func TestSlowLinkWithTLSFromDialer(t *testing.T) {
+	tier.Slow(t)
+	testLinks(t, newPresent, newPresent, dialerTLSLinks...)
+	// Writes block for longer than WriteTimeout, and a tls.Conn does not survive a deadline.
+	testLinks(t, newPresent, newPresent, slowLink{rate: 2000, buffer: 256 << 10, dialerTLS: true})
 }
 
 // An overlay adds the package of 0.10 to this module, so that both versions run in one virtual time.

@@ -24,7 +24,7 @@ const (
 
 var errNoProgress = errors.New("rafthttp: the peer has stopped reading (Config.WriteTimeout)")
 
-// socket is a dialled connection, below TLS. A write may take any time, as long as it makes progress.
+// socket is a dialled connection, below Config.TLS. A write may take any time, as long as it makes progress.
 //
 // Behind large buffers, a write to a slow link blocks for as long as one to a stuck receiver. So the
 // receiver reports its progress. Up to version 0.10 it does not, and then the only sign of progress is
@@ -77,11 +77,15 @@ func (s *socket) flush() error {
 
 func (s *socket) writeAll(b []byte) (written int, err error) {
 	for written < len(b) && err == nil {
+		piece := b[written:]
+		if s.dialerAddedTLS() {
+			piece = piece[:min(len(piece), recordBytes)]
+		}
 		var n int
 		if s.timeout == 0 || s.hasReports.Load() {
-			n, err = s.writeWithin(s.timeout, b[written:])
+			n, err = s.writeWithin(s.timeout, piece)
 		} else {
-			n, err = s.writeSome(b[written:])
+			n, err = s.writeSome(piece)
 		}
 		written += n
 	}
@@ -91,11 +95,18 @@ func (s *socket) writeAll(b []byte) (written int, err error) {
 	return written, err
 }
 
+// dialerAddedTLS reports whether Config.DialContext returned a TLS connection. Then the size of a write
+// limits that of a record, and no write succeeds after one has timed out.
+func (s *socket) dialerAddedTLS() bool {
+	_, ok := s.Conn.(*tls.Conn)
+	return ok
+}
+
 // writeSome writes a prefix of b to a receiver that sends no reports.
 func (s *socket) writeSome(b []byte) (int, error) {
 	b = b[:min(len(b), smallWrite)]
 	n, err := s.writeWithin(s.timeout, b)
-	if !errors.Is(err, os.ErrDeadlineExceeded) {
+	if !errors.Is(err, os.ErrDeadlineExceeded) || s.dialerAddedTLS() {
 		return n, err
 	}
 	// The kernel wakes a blocked write only when much of its buffer is free, but a new write takes any

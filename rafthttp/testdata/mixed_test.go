@@ -14,5 +14,6 @@ func TestMixedVersions(t *testing.T) {
 		})
 	}
 	t.Run("old receiver", func(t *testing.T) { testLinks(t, newPresent, newOld, slowLinks...) })
+	t.Run("old receiver behind TLS", func(t *testing.T) { testLinks(t, newPresent, newOld, dialerTLSLinks...) })
 	t.Run("old sender", func(t *testing.T) { testLinks(t, newOld, newPresent, slowLink{rate: 30_000, buffer: 64 << 10}) })
 }
