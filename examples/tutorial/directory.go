@@ -1,0 +1,104 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/raftlog"
+)
+
+// Step 2: the data directory. It is created once, and belongs to one member for good.
+
+const (
+	logDir       = "log"
+	dataLossFile = "data-loss"
+)
+
+var errNotInitialized = errors.New("the directory is not initialized: " +
+	"if this member has run before, find its data, or replace it under a new id")
+
+// identity names the owner of a directory.
+type identity struct {
+	Cluster, ID uint64
+	// Peers has the addresses of the initial members. It is empty for a member that joins later.
+	Peers map[uint64]string
+}
+
+// initialize creates the directory of a new member. A start never does that, because it cannot tell
+// a new member from one that has lost its disk, and with it its vote and its entries.
+func (d directory) initialize(owner identity) error {
+	if len(owner.Peers) > 0 && owner.Peers[owner.ID] == "" {
+		return fmt.Errorf("member %d is not among the initial members", owner.ID)
+	}
+	names, err := d.fs.List(d.path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if slices.ContainsFunc(names, func(name string) bool { return name != logDir }) {
+		return fmt.Errorf("%s is not empty", d.path)
+	}
+	log, err := raftlog.Open(d.join(logDir), raftlog.Options{FS: d.fs, FileSize: d.logFileSize})
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	if len(log.Groups()) > 0 {
+		return fmt.Errorf("%s is already initialized", d.path)
+	}
+	data, err := json.Marshal(owner)
+	if err != nil {
+		return err
+	}
+	// The identity is stored in the log, so that it cannot outlive the log.
+	var batch raftlog.Batch
+	if err := batch.SetNote(log.Group(groupID), data); err != nil {
+		return err
+	}
+	return log.Write(&batch)
+}
+
+// checkUsable refuses a directory that has no log, or whose member has lost data.
+func (d directory) checkUsable() error {
+	names, err := d.fs.List(d.path)
+	switch {
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		return err
+	case !slices.Contains(names, logDir):
+		return errNotInitialized
+	case slices.Contains(names, dataLossFile):
+		return fmt.Errorf("%w in an earlier run: replace this member under a new id", raft.ErrDataLoss)
+	}
+	return nil
+}
+
+// readIdentity refuses the log of another member.
+func (m *member) readIdentity() (owner identity, err error) {
+	note := m.group.Note()
+	if note == nil {
+		return owner, errNotInitialized
+	}
+	if err := json.Unmarshal(note, &owner); err != nil {
+		return owner, fmt.Errorf("the directory belongs to another program: %w", err)
+	}
+	if owner.Cluster != m.cluster || owner.ID != m.id {
+		return owner, fmt.Errorf("the directory belongs to member %d of cluster %d", owner.ID, owner.Cluster)
+	}
+	return owner, nil
+}
+
+// recordDataLoss prevents further starts, because the core may not notice the same loss again.
+// With two histories, this member may be the intact one. Corruption is noticed at each read.
+func (d directory) recordDataLoss(cause error) error {
+	if !errors.Is(cause, raft.ErrDataLoss) || errors.Is(cause, raft.ErrTwoHistories) || errors.Is(cause, raftlog.ErrDamaged) {
+		return nil
+	}
+	return d.write(dataLossFile, func(w io.Writer) error {
+		_, err := fmt.Fprintln(w, cause)
+		return err
+	})
+}

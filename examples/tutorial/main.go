@@ -1,0 +1,132 @@
+// Tutorial is a replicated map on raft.Node, raftlog and rafthttp. Copy it to begin your own service.
+// Without flags, it runs three members, and prints what to try.
+//
+// Its guide takes you through the files, and says what production needs besides:
+// https://github.com/raft/raft/blob/main/docs/core/start.md
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/raft/raft/raftlog"
+)
+
+var (
+	idFlag      = flag.Uint64("id", 0, "run only this member, instead of all -peers")
+	initFlag    = flag.String("init", "", "create the directory of the new member -id, and exit: `bootstrap or join`")
+	clusterFlag = flag.Uint64("cluster", 1, "the id of the cluster")
+	dirFlag     = flag.String("dir", "tutorial-data", "each member keeps its data in `DIR`/ID")
+	peersFlag   = flag.String("peers", "127.0.0.1:7301,127.0.0.1:7302,127.0.0.1:7303", "the addresses of the initial members 1, 2 and so on")
+	addressFlag = flag.String("address", "", "the host:port of member -id (default: from -peers)")
+	everyFlag   = flag.Uint64("snapshot-every", 10000, "the number of entries between snapshots")
+)
+
+func main() {
+	flag.Parse()
+	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer cancel()
+	if err := runCommand(ctx); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+func runCommand(ctx context.Context) error {
+	peers := map[uint64]string{}
+	for i, address := range strings.Split(*peersFlag, ",") {
+		if err := checkAddress(address); err != nil {
+			return err
+		}
+		peers[uint64(i+1)] = address
+	}
+	switch id := *idFlag; {
+	case flag.NArg() > 0:
+		return fmt.Errorf("unexpected argument %q", flag.Arg(0))
+	case *clusterFlag == 0 || *everyFlag == 0:
+		return errors.New("-cluster and -snapshot-every must be above 0")
+	case id == 0 && (*initFlag != "" || *addressFlag != ""):
+		return errors.New("-init and -address need -id")
+	case id == 0:
+		return demo(ctx, peers)
+	case *initFlag == "":
+		return serve(ctx, id, cmp.Or(*addressFlag, peers[id]))
+	case *initFlag == "bootstrap":
+		return directoryOf(id).initialize(identity{Cluster: *clusterFlag, ID: id, Peers: peers})
+	case *initFlag == "join":
+		return directoryOf(id).initialize(identity{Cluster: *clusterFlag, ID: id})
+	}
+	return errors.New("-init must be bootstrap or join")
+}
+
+func directoryOf(id uint64) directory {
+	return directory{fs: raftlog.OS(), path: filepath.Join(*dirFlag, fmt.Sprint(id))}
+}
+
+// serve runs one member until it fails, or ctx is cancelled.
+func serve(ctx context.Context, id uint64, address string) error {
+	if err := checkAddress(address); err != nil {
+		return fmt.Errorf("-address: %w", err)
+	}
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return err
+	}
+	defer listener.Close()
+	dir := directoryOf(id)
+	m, err := start(config{
+		cluster:       *clusterFlag,
+		id:            id,
+		address:       address,
+		listener:      listener,
+		dir:           dir,
+		state:         store{},
+		snapshotEvery: *everyFlag,
+		logger:        slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
+	})
+	if err != nil {
+		return fmt.Errorf("starting from %s: %w", dir.path, err)
+	}
+	select {
+	case <-ctx.Done():
+	case <-m.stopped:
+	}
+	return m.Close()
+}
+
+// demo runs all initial members. If one stops, the others go on, as separate processes would.
+func demo(ctx context.Context, peers map[uint64]string) error {
+	if names, _ := os.ReadDir(*dirFlag); len(names) == 0 {
+		for id := range peers {
+			if err := directoryOf(id).initialize(identity{Cluster: *clusterFlag, ID: id, Peers: peers}); err != nil {
+				return err
+			}
+		}
+	}
+	fmt.Printf("Starting %d members in %s. Stop them with Ctrl-C. Try:\n", len(peers), *dirFlag)
+	fmt.Printf("  curl -d greeting=hello %s/write\n", peers[1])
+	fmt.Printf("  curl -d greeting %s/read\n", peers[uint64(len(peers))])
+	fmt.Printf("  curl %s/status\n", peers[1])
+	results := make(chan error)
+	for id, address := range peers {
+		go func() { results <- serve(ctx, id, address) }()
+	}
+	var failure error
+	for range peers {
+		if err := <-results; err != nil {
+			fmt.Fprintln(os.Stderr, "a member has stopped:", err)
+			failure = errors.New("not all members ran to the end")
+		}
+	}
+	return failure
+}

@@ -1,0 +1,158 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// TestMain lets the tests run this binary as the program.
+func TestMain(m *testing.M) {
+	if os.Getenv("RUN_MAIN") != "" {
+		main()
+		return
+	}
+	m.Run()
+}
+
+// processes runs the program with real files and sockets.
+type processes struct {
+	*testing.T
+	dir       string
+	addresses []string // of three initial members, and one more
+}
+
+func newProcesses(t *testing.T) processes {
+	p := processes{T: t, dir: t.TempDir()}
+	for range 4 {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+		defer l.Close()
+		p.addresses = append(p.addresses, l.Addr().String())
+	}
+	return p
+}
+
+func (p processes) command(args ...string) *exec.Cmd {
+	args = append(args, "-dir", p.dir, "-peers", strings.Join(p.addresses[:3], ","), "-snapshot-every", "10")
+	cmd := exec.CommandContext(p.Context(), os.Args[0], args...)
+	cmd.Env = append(os.Environ(), "RUN_MAIN=1")
+	return cmd
+}
+
+func (p processes) start(args ...string) *exec.Cmd {
+	cmd := p.command(args...)
+	cmd.Stderr = p.Output()
+	require.NoError(p, cmd.Start())
+	p.Cleanup(func() { _ = cmd.Wait() })
+	return cmd
+}
+
+func post(address, path, body string) (result string, ok bool) {
+	resp, err := http.Post("http://"+address+path, "text/plain", strings.NewReader(body))
+	if err != nil {
+		return "", false
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	return strings.TrimSpace(string(text)), err == nil && resp.StatusCode == http.StatusOK
+}
+
+// request tries the addresses until one succeeds.
+func (p processes) request(path, body string, addresses ...string) (result string) {
+	require.Eventually(p, func() (ok bool) {
+		for _, address := range addresses {
+			if result, ok = post(address, path, body); ok {
+				break
+			}
+		}
+		return ok
+	}, time.Minute, 10*time.Millisecond)
+	return result
+}
+
+func TestDemo(t *testing.T) {
+	t.Parallel()
+	p := newProcesses(t)
+	p.start()
+	p.request("/write", "greeting=hello", p.addresses[0])
+	require.NoError(t, p.command("-id", "4", "-init", "join").Run())
+	fourth := p.start("-id", "4", "-address", p.addresses[3])
+	p.request("/members", "add=4&remove=3&address="+p.addresses[3], p.addresses...)
+	require.Equal(t, "hello", p.request("/read", "greeting", p.addresses[3]))
+	if runtime.GOOS != "windows" {
+		require.NoError(t, fourth.Process.Signal(syscall.SIGTERM))
+		require.NoError(t, fourth.Wait())
+	}
+}
+
+func TestKillLosesNoAcknowledgedWrite(t *testing.T) {
+	t.Parallel()
+	p := newProcesses(t)
+	ids := []string{"1", "2", "3"}
+	var running []*exec.Cmd
+	for _, id := range ids {
+		require.NoError(t, p.command("-id", id, "-init", "bootstrap").Run())
+		running = append(running, p.start("-id", id))
+	}
+	p.request("/read", "key", p.addresses[0]) // waits for a leader
+
+	ctx, cancel := context.WithCancel(t.Context())
+	var clients sync.WaitGroup
+	var acknowledged sync.Map
+	var count atomic.Int64
+	for client, address := range p.addresses[:3] {
+		clients.Go(func() {
+			for i := 0; ctx.Err() == nil; i++ {
+				key := fmt.Sprint(client, "-", i)
+				if _, ok := post(address, "/write", key+"="+key); ok {
+					acknowledged.Store(key, true)
+					count.Add(1)
+				}
+			}
+		})
+	}
+	require.Eventually(t, func() bool { return count.Load() > 50 }, time.Minute, time.Millisecond)
+	for _, cmd := range running {
+		require.NoError(t, cmd.Process.Kill())
+	}
+	cancel()
+	clients.Wait()
+	for i, id := range ids {
+		require.Error(t, running[i].Wait())
+		p.start("-id", id)
+	}
+	for key := range acknowledged.Range {
+		for _, address := range p.addresses[:3] {
+			require.Equal(t, key, p.request("/read", key.(string), address))
+		}
+	}
+}
+
+func TestWrongCommandLine(t *testing.T) {
+	p := newProcesses(t)
+	for args, want := range map[string]string{
+		"-id 1":           "not initialized",
+		"-id 4":           "-address",
+		"-init join":      "need -id",
+		"-id 1 -init yes": "bootstrap or join",
+		"-cluster 0":      "above 0",
+	} {
+		output, err := p.command(strings.Fields(args)...).CombinedOutput()
+		require.Error(t, err, args)
+		require.Contains(t, string(output), want)
+	}
+}

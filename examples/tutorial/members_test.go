@@ -1,0 +1,79 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft"
+)
+
+func TestChangeKeepsMajority(t *testing.T) {
+	withCluster(t, variant{}, func(c *cluster) {
+		c.stop(3)
+		c.create(4, nil)
+		for _, tt := range []struct {
+			change change
+			want   string
+		}{
+			{change{}, "name a member"},
+			{change{remove: 9}, "no member 9"},
+			{change{add: 4, address: "no port"}, "not host:port"},
+			{change{remove: 2}, "incomplete"},
+			{change{add: 4, address: "typo:7000", remove: 2}, "incomplete"},
+			{change{add: 4, address: "typo:7000", remove: 3}, "incomplete"},
+		} {
+			require.ErrorContains(c, c.change(1, tt.change), tt.want)
+			c.requireState(1, "first", 1, 2, 3)
+		}
+		require.NoError(c, c.change(1, change{add: 4, address: hostOf(4), remove: 3}))
+		c.stop(1)
+		c.requireState(4, "first", 1, 2, 4)
+	})
+}
+
+func TestReplaceLeader(t *testing.T) {
+	withCluster(t, variant{}, func(c *cluster) {
+		c.create(4, nil)
+		replace := change{add: 4, address: hostOf(4), remove: 1}
+		require.ErrorIs(c, c.change(1, replace), raft.ErrNotLeader)
+		require.NoError(c, c.change(c.members[1].node.Status().Lead, replace))
+		require.ErrorIs(c, c.failure(1), errRemoved)
+		c.requireState(4, "first", 2, 3, 4)
+	})
+}
+
+func TestRemovalOutlivesCompactionAndRestart(t *testing.T) {
+	withCluster(t, variant{}, func(c *cluster) {
+		c.stop(3)
+		require.NoError(c, c.change(1, change{remove: 3}))
+		require.NoError(c, c.change(1, change{remove: 2}))
+		c.fill(1, "second")
+		c.stop(2)
+		c.stop(1)
+		require.NoError(c, c.restart(1))
+		require.NoError(c, c.restart(3))
+		require.ErrorIs(c, c.failure(3), errRemoved)
+		require.ErrorContains(c, c.change(1, change{add: 3, address: hostOf(3)}), "choose a new id")
+		require.ErrorContains(c, c.change(1, change{remove: 1}), "last voter")
+	})
+}
+
+func TestChangesMissedWhileDownSurviveOwnSnapshot(t *testing.T) {
+	withCluster(t, variant{}, func(c *cluster) {
+		c.stop(3)
+		c.create(4, nil)
+		require.NoError(c, c.change(1, change{add: 4, address: hostOf(4)}))
+		c.stop(2)
+		require.NoError(c, c.start(c.config(2, "moved:7000")))
+		require.NoError(c, c.change(1, change{add: 2, address: "moved:7000"}))
+		c.fill(1, "second")
+		require.NoError(c, c.restart(3))
+		c.requireState(3, "second", 1, 2, 3, 4)
+		c.fill(1, "third")
+		c.stop(3)
+		require.NoError(c, c.restart(3))
+		c.requireState(3, "third", 1, 2, 3, 4)
+		require.Equal(c, "moved:7000", c.members[3].addressOf(2))
+	})
+}

@@ -1,0 +1,59 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+
+	"github.com/raft/raft"
+)
+
+// Step 9: stop, on request or at the first error.
+
+// run runs all parts of the member until one ends. Then it stops each before the parts that it uses.
+func (m *member) run() {
+	defer close(m.stopped)
+	server := &http.Server{Handler: m.handler(), ReadHeaderTimeout: requestTimeout}
+	queues := make(chan []raft.Ready)
+	go func() { m.stop(server.Serve(m.listener)) }()
+	m.tasks.Go(func() { m.stop(m.loop(queues)) })
+	m.tasks.Go(func() { m.stop(m.work(queues)) })
+
+	m.tasks.Wait()
+	_ = server.Close()
+	m.transport.Stop()
+	m.node.Stop()
+	// The node's error comes first: the worker may have seen only ErrStopped.
+	if cause := cmp.Or(m.node.Err(), context.Cause(m.running)); cause != context.Canceled {
+		m.err = errors.Join(cause, m.dir.recordDataLoss(cause))
+	}
+	m.err = errors.Join(m.err, m.log.Close())
+}
+
+// wait returns the error that has stopped the member, or nil after an orderly stop.
+func (m *member) wait() error {
+	<-m.stopped
+	return m.err
+}
+
+// Close stops the member, and returns the result of wait.
+func (m *member) Close() error {
+	ctx, cancel := context.WithTimeout(m.running, electionTimeout)
+	defer cancel()
+	_ = m.handOver(ctx) // if it fails, the others hold an election
+	m.stop(nil)
+	return m.wait()
+}
+
+// handOver transfers the leadership to a live voter, if this member leads.
+func (m *member) handOver(ctx context.Context) error {
+	s := m.node.Status()
+	for _, id := range liveMembers(s, s.Commit) {
+		if id != m.id && slices.Contains(s.Config.Voters, id) {
+			return m.node.TransferLeadership(ctx, id)
+		}
+	}
+	return nil
+}

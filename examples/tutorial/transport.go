@@ -1,0 +1,76 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"time"
+
+	"github.com/raft/raft/rafthttp"
+	"github.com/raft/raft/raftpb"
+)
+
+// Step 4: connect the members.
+
+var errRemoved = errors.New("this member was removed from the cluster")
+
+func peerURL(address string) string { return "http://" + address }
+
+func (m *member) startTransport() (err error) {
+	m.adapter = rafthttp.ForNode(m.node)
+	m.transport, err = rafthttp.New(rafthttp.Config{
+		ID:          m.id,
+		ClusterID:   m.cluster,
+		Raft:        m.adapter,
+		Snapshots:   m,
+		DialContext: m.dial,
+		Logger:      m.logger,
+		// A new or lagging member must respond to a leader that it does not know yet.
+		AdvertiseURL: peerURL(m.address),
+		AdmitPeer:    func(uint64, string) bool { return true },
+		// The others may need the vote of a removed member for a little longer.
+		OnRemoved: func(uint64) {
+			time.AfterFunc(20*electionTimeout, func() { m.stop(errRemoved) })
+		},
+	})
+	if err != nil {
+		return err
+	}
+	m.updatePeers()
+	return nil
+}
+
+// updatePeers makes the transport agree with the applied configuration.
+func (m *member) updatePeers() {
+	m.adapter.SetMembers(m.conf)
+	for id, address := range m.applied.Addresses {
+		switch {
+		case id == m.id:
+		case isMember(m.conf, id):
+			if err := m.transport.AddPeer(id, peerURL(address)); err != nil {
+				m.logger.Error("cannot connect", "peer", id, "error", err)
+			}
+		default:
+			m.adapter.MarkRemoved(id) // if it connects again, its OnRemoved is called
+			m.transport.RemovePeer(id)
+		}
+	}
+}
+
+// send waits for neither the network nor the disk.
+func (m *member) send(msgs []*raftpb.Message) {
+	for i, msg := range msgs {
+		if msg.Type == raftpb.MsgSnap {
+			m.tasks.Go(func() { m.sendSnapshot(msg) })
+		} else {
+			m.transport.Send(msgs[i : i+1])
+		}
+	}
+}
+
+func checkAddress(address string) error {
+	if u, err := url.Parse(peerURL(address)); err != nil || u.Host != address || u.Hostname() == "" || u.Port() == "" {
+		return fmt.Errorf("the address %q is not host:port", address)
+	}
+	return nil
+}
