@@ -46,6 +46,8 @@ func start(id uint64, disk raft.Storage, peers []raft.Peer, restore func(*raftpb
 
 // drive runs a member until ctx ends or the member stops. The caller supplies the state machine
 // and the transport, which fills inbox and implements send.
+//
+// Its log is in memory, and is never compacted. For a real cluster, copy examples/tutorial.
 func drive(ctx context.Context, node *raft.Node, disk *raft.MemoryStorage, inbox <-chan *raftpb.Message,
 	send func([]*raftpb.Message), restore func(*raftpb.Snapshot), apply func(data []byte)) error {
 	ticker := time.NewTicker(20 * time.Millisecond)
