@@ -87,7 +87,7 @@ func (c *cluster) stop(id uint64) { require.NoError(c, c.members[id].Close()) }
 func (c *cluster) setFault(fault func(id uint64, op memfs.Op) error) { c.fault.Store(&fault) }
 
 func (c *cluster) deadline() context.Context {
-	ctx, cancel := context.WithTimeout(c.Context(), 15*time.Second)
+	ctx, cancel := context.WithTimeout(c.Context(), 15*time.Second+tick/2) // between two retries of a request
 	c.Cleanup(cancel)
 	return ctx
 }
