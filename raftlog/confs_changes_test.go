@@ -165,3 +165,55 @@ func TestSnapshotChecksOnlyChangesSinceTheStoredConfiguration(t *testing.T) {
 		})
 	}
 }
+
+func TestSnapshotWithAnUnexplainedConfigurationIsReported(t *testing.T) {
+	type step = func(*changingLog)
+	save := func(first uint64, changes ...raftpb.ConfChangeI) step {
+		return func(l *changingLog) { l.save(first, changes...) }
+	}
+	snapshot := func(index uint64, voters ...uint64) step {
+		return func(l *changingLog) { l.snapshot(index, voters...) }
+	}
+	set := func(index uint64, voters ...uint64) step { return func(l *changingLog) { l.set(index, voters...) } }
+	receive := func(voters ...uint64) step {
+		meta := &raftpb.SnapshotMetadata{Index: 3, Term: 1, ConfState: &raftpb.ConfState{Voters: voters}}
+		return func(l *changingLog) {
+			require.NoError(l.t, l.batch.Save(l.group(), &raftpb.Snapshot{Metadata: meta}, nil, nil))
+		}
+	}
+	compact := func(l *changingLog) { l.compact(5) }
+	reopen := (*changingLog).reopen
+	removal := &raftpb.ConfChange{Type: raftpb.ConfChangeRemoveNode, NodeId: 2}
+	for _, tt := range []struct {
+		name   string
+		errors int
+		steps  []step
+	}{
+		{"ignores a received snapshot", 1, []step{receive(1, 2), save(4), snapshot(6, 1), snapshot(7, 1)}},
+		{"ignores one after a restart", 1, []step{save(2), reopen, receive(1, 2), save(4), snapshot(6, 1)}},
+		{"a restart without entries", 1, []step{reopen, save(2), snapshot(6, 1, 2)}},
+		{"a later change", 1, []step{save(2), save(7, addition(2)), snapshot(6, 1, 2)}},
+		{"an earlier change", 1, []step{save(2, addition(2)), snapshot(2, 1, 2), compact, snapshot(6, 1)}},
+		{"an overwritten change", 1, []step{save(2, addition(2)), reopen, save(2), snapshot(6, 1, 2)}},
+		{"differs from SetConfState", 1, []step{save(2, addition(2)), set(2, 1, 2), snapshot(6, 1)}},
+
+		{"another order", 0, []step{receive(1, 2), save(4), snapshot(6, 2, 1)}},
+		{"no earlier configuration", 0, []step{receive(), save(4), snapshot(6, 1, 2)}},
+		{"a change", 0, []step{save(2, addition(2)), snapshot(2, 1, 2)}},
+		{"a rejected change", 0, []step{save(2, addition(2)), snapshot(6, 1)}},
+		{"a compacted change", 0, []step{save(2, addition(2)), compact, snapshot(6, 1, 2)}},
+		{"a change that a search misses", 0, []step{save(2, addition(2)), compact, reopen, snapshot(6), snapshot(7, 1, 2)}},
+		{"forgotten changes", 0, []step{save(2, addition(2), removal), snapshot(6), snapshot(7, 1, 2)}},
+		{"a later SetConfState", 0, []step{save(2), save(7, addition(2)), set(7, 1, 2), snapshot(6, 1)}},
+		{"a forced cluster", 0, []step{receive(1, 2), reopen, save(4, removal), reopen, snapshot(6, 1)}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			l := newChangingLog(t)
+			for _, step := range tt.steps {
+				step(l)
+			}
+			l.write()
+			require.Equal(t, tt.errors, strings.Count(l.logged.String(), "level=ERROR"), l.logged.String())
+		})
+	}
+}
