@@ -3,6 +3,7 @@ package program_test
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -90,6 +91,23 @@ func (c *caller) loadState() {
 	}
 }
 
+// createStateFile acts like the first write of a state machine on disk.
+func (c *caller) createStateFile(rd raft.Ready) error {
+	if !c.has("a state file") || rd.Snapshot == nil && len(rd.CommittedEntries) == 0 || c.hasStateFile() {
+		return nil
+	}
+	f, err := c.FS.Open(filepath.Join(c.Dir, "state"), true)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Close(), c.FS.SyncDir(c.Dir))
+}
+
+func (c *caller) hasStateFile() bool {
+	names, _ := c.FS.List(c.Dir)
+	return slices.Contains(names, "state")
+}
+
 func (c *caller) noteApplied() {
 	if c.has("bootstraps until it has applied") {
 		c.Fail(os.WriteFile(filepath.Join(c.Dir, "applied"), nil, 0o600))
@@ -148,7 +166,9 @@ func (c *caller) compact() error {
 	if c.applied < c.snapshotAt+20 || c.has("never compacts") || c.delaysCompaction() {
 		return nil
 	}
+	c.mu.Lock()
 	data, err := json.Marshal(c.counts)
+	c.mu.Unlock()
 	if err != nil {
 		return err
 	}

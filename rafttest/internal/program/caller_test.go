@@ -94,7 +94,11 @@ func (c *caller) start(logger *slog.Logger) (err error) {
 		return err
 	}
 	snapshot, _ := c.log.Snapshot() // there may be none
-	c.restore(snapshot)
+	if !c.has("no restore into an empty state") || c.hasStateFile() {
+		c.restore(snapshot)
+	} else {
+		c.conf, c.snapshotAt = snapshot.GetMetadata().GetConfState(), snapshot.GetMetadata().GetIndex()
+	}
 	c.loadState()
 	cfg := &raft.Config{ID: c.ID, Storage: c.log, Applied: c.applied, Logger: logger, FollowerCommit: c.has("followers commit")}
 	cfg.BackgroundFetch = c.has("BackgroundFetch") || c.has("RawNode")
@@ -195,6 +199,12 @@ func (c *caller) handle(rd raft.Ready) error {
 	if c.has("Advance before ApplyConfChange") {
 		c.node.Advance()
 	}
+	if rd.Snapshot != nil && c.has("restores slowly") {
+		time.Sleep(restoreTime)
+	}
+	if err := c.createStateFile(rd); err != nil {
+		return err
+	}
 	c.restore(rd.Snapshot)
 	for _, e := range rd.CommittedEntries {
 		c.apply(e)
@@ -224,9 +234,23 @@ func (c *caller) restore(snapshot *raftpb.Snapshot) {
 	if c.conf == nil || !c.has("ignores a received ConfState") {
 		c.conf = snapshot.Metadata.ConfState
 	}
-	if c.node == nil || !c.has("ignores Ready.Snapshot") {
+	switch {
+	case c.node != nil && c.has("ignores Ready.Snapshot"):
+	case c.node != nil && c.has("restores in the background"):
+		c.running.Go(func() { c.restoreLate(snapshot) })
+	default:
 		c.Fail(json.Unmarshal(snapshot.Data, &c.counts))
 	}
+}
+
+const restoreTime = 20 * time.Millisecond
+
+func (c *caller) restoreLate(snapshot *raftpb.Snapshot) {
+	time.Sleep(restoreTime)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	clear(c.counts)
+	c.Fail(json.Unmarshal(snapshot.Data, &c.counts))
 }
 
 func (c *caller) apply(e *raftpb.Entry) {

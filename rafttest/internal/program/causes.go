@@ -20,7 +20,8 @@ import (
 func (q *inquiry) diagnose() diagnosis {
 	withoutCause := diagnosis{wrong: q.first}
 	for _, cause := range []func() diagnosis{
-		q.earlyAnswer, q.emptyResult, q.staleRead, q.falseDrop, q.repeatedCommand, q.orphanAnswer, q.lateState, q.wrongState, q.secondProposal,
+		q.earlyAnswer, q.emptyResult, q.staleRead, q.falseDrop, q.repeatedCommand, q.orphanAnswer,
+		q.lateRestore, q.lateState, q.wrongState, q.secondProposal,
 	} {
 		q.undecided = false
 		d := cause()
@@ -178,6 +179,56 @@ func (q *inquiry) lateState() diagnosis {
 		}
 	}
 	return diagnosis{}
+}
+
+// lateRestore finds a member whose state got a snapshot only after the member had acknowledged it. Such a restore also
+// overwrites later writes, and the wrong state spreads by snapshots. So the sign may come from any key.
+func (q *inquiry) lateRestore() (d diagnosis) {
+	isSnapshot := func(r watch.Restore) bool { return r.IsSnapshot }
+	if !slices.ContainsFunc(q.ops, func(op porcupine.Operation) bool {
+		return op.Return <= q.first.Return && slices.ContainsFunc(circumstancesOf(op).answer.Restores, isSnapshot)
+	}) {
+		return diagnosis{}
+	}
+	for _, ops := range q.byKey {
+		key := &inquiry{model: q.model, isMap: q.isMap, ops: ops}
+		for _, read := range filter(ops, key.isCorrectedLater) {
+			restores := key.restoresBefore(read)
+			if len(restores) == 0 {
+				return diagnosis{} // the program's reads are stale without a restore too
+			}
+			if last, when := restores[len(restores)-1], circumstancesOf(read); last.IsSnapshot && d.suspects == nil {
+				d = q.suspect(rule.AckEveryReady, "member %d had acknowledged the snapshot at index %d, but answered Query(%s) from an older state at %.3fs. "+
+					"Later its answer was right: does it call Advance or AckApply while it still restores in the background?",
+					when.member, last.Index, quoteShort(inputOf(read).Data), when.at.Seconds())
+				d.suspects[0].Fix = "Finish the restore before you acknowledge the snapshot, and before you apply later entries. " +
+					"If another goroutine restores, call AckAppend in place of Advance, and let that goroutine apply and call AckApply."
+			}
+		}
+		if key.undecided {
+			return diagnosis{}
+		}
+	}
+	return d
+}
+
+// isCorrectedLater reports whether a read was stale although its member had acknowledged all committed entries,
+// and the member gave the right answer later, without a further write.
+func (q *inquiry) isCorrectedLater(read porcupine.Operation) bool {
+	if when := circumstancesOf(read); !inputOf(read).Read || when.answer.Applied < when.call.Committed {
+		return false
+	}
+	i := slices.IndexFunc(q.ops, func(op porcupine.Operation) bool {
+		return op.Call > read.Return && isSameRead(op, read) && !bytes.Equal(op.Output.([]byte), read.Output.([]byte))
+	})
+	if i < 0 || len(q.writesTo(q.ops[i].Return)) > len(q.writesTo(read.Call)) {
+		return false
+	}
+	writes := q.without(func(porcupine.Operation) bool { return true })
+	fits := func(op porcupine.Operation) bool { return q.fits(append(slices.Clip(writes), op), op.Return) }
+	early := read
+	early.Call = 0
+	return !fits(read) && fits(early) && fits(q.ops[i])
 }
 
 // isSameRead reports whether two calls ask the same of the same member, without a restart or a snapshot in between.
@@ -359,13 +410,13 @@ func (q *inquiry) wrongRestore(isDoubted func(porcupine.Operation) bool) diagnos
 		case r.Number <= proven:
 		case r.IsSnapshot:
 			snapshot, restart = r, watch.Restore{} // it has replaced all that a restart did
-		case r.Replays || !restart.Replays:
+		case isDoubtful(r) || !isDoubtful(restart):
 			restart = r
 		}
 	}
 	// Restarts are so frequent that their bugs usually show without a snapshot.
 	restores := []watch.Restore{snapshot, restart}
-	if restart.Replays {
+	if isDoubtful(restart) {
 		slices.Reverse(restores)
 	}
 	for _, r := range restores {
@@ -376,13 +427,18 @@ func (q *inquiry) wrongRestore(isDoubted func(porcupine.Operation) bool) diagnos
 	return d
 }
 
+// isDoubtful reports whether the core may have had to guess the applied index at a restart.
+func isDoubtful(r watch.Restore) bool { return r.Replays || r.AssumesSnapshot }
+
 func (q *inquiry) describeRestore(r watch.Restore, wrong porcupine.Operation, isDoubted func(porcupine.Operation) bool) rule.Finding {
 	isLater := func(op porcupine.Operation) bool { return isDoubted(op) && op.Return >= wrong.Return }
 	f := r.Finding
 	f.Text += fmt.Sprintf(". No later call shows that it had the right answer to %s", quoteShort(inputOf(wrong).Data))
 	question := fmt.Sprintf("was its state exactly that of entry %d?", r.Index)
 	if r.IsSnapshot {
-		question = "was the snapshot complete, and did it replace the whole state?"
+		question = "was the snapshot complete, and did it replace the whole state before it was acknowledged?"
+	} else if r.AssumesSnapshot {
+		question = "was its state machine still behind that snapshot?"
 	}
 	switch {
 	case q.isOld(wrong, isLater):
@@ -398,7 +454,7 @@ func (q *inquiry) describeRestore(r watch.Restore, wrong porcupine.Operation, is
 		return f
 	}
 	f.Text += ": " + question
-	if !r.IsSnapshot {
+	if !r.IsSnapshot && !r.AssumesSnapshot {
 		f.Fix = "Store the whole state together with the index of its last applied entry, also in a snapshot. At start, restore it, and set Config.Applied to that index."
 	}
 	return f

@@ -116,12 +116,22 @@ func TestAStateBehindItsSnapshotIsNamed(t *testing.T) {
 	received := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: 9, Term: 2}}
 	require.NoError(t, batch.Save(disk.Group(1), received, nil, nil))
 	require.NoError(t, disk.Write(&batch))
-	behind := disk.Group(1).SetApplied(3)
-	require.NoError(t, disk.Close())
+	defer disk.Close()
+	startAt := func(applied uint64) error {
+		_, err := raft.NewRawNode(&raft.Config{ID: 1, Storage: disk.Group(1), Applied: applied})
+		return err
+	}
 
-	f := program.Run(t, program.Config{Start: func(program.Server) (program.Process, error) {
-		return program.Process{}, behind
-	}}).Failure
-	require.Len(t, f.Suspects, 1)
-	assert.Equal(t, rule.ResumeAtApplied, f.Suspects[0].Rule)
+	for cause, want := range map[error]int{
+		disk.Group(1).SetApplied(3): 1, startAt(3): 1,
+		disk.Group(1).SetApplied(12): 0, startAt(12): 0,
+	} {
+		f := program.Run(t, program.Config{Start: func(program.Server) (program.Process, error) {
+			return program.Process{}, cause
+		}}).Failure
+		require.Len(t, f.Suspects, want, "%v", f)
+		for _, suspect := range f.Suspects {
+			assert.Equal(t, rule.ResumeAtApplied, suspect.Rule)
+		}
+	}
 }

@@ -121,6 +121,31 @@ func (h *history) latestQuestions(most int) []string {
 	return slices.Compact(slices.Sorted(slices.Values(h.questions[max(0, len(h.questions)-most):])))
 }
 
+// differsSince reports whether two reads that began after a time got different answers to the same question.
+func (h *history) differsSince(clock int64) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	answers := map[string]string{}
+	for _, op := range h.ops {
+		if op.Call < clock || !inputOf(op).Read {
+			continue
+		}
+		question, answer := string(inputOf(op).Data), string(op.Output.([]byte))
+		if earlier, found := answers[question]; found && earlier != answer {
+			return true
+		}
+		answers[question] = answer
+	}
+	return false
+}
+
+// skipKeys lets the next write probably have a new key.
+func (h *history) skipKeys() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.number += 16 * numbersPerWrite
+}
+
 func describeOperation(op porcupine.Operation) string {
 	in, when := inputOf(op), circumstancesOf(op)
 	name := "Do"

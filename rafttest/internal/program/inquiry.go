@@ -23,6 +23,7 @@ type inquiry struct {
 	model           porcupine.Model
 	isMap, hasKeys  bool
 	all, ops, drops []porcupine.Operation // of all keys; of this key; its doubtful writes
+	byKey           [][]porcupine.Operation
 	repeats         []watch.Repeat
 	// first is the first answer with which the history no longer fits. An earlier one may be the wrong one.
 	first porcupine.Operation
@@ -49,19 +50,22 @@ func newInquiry(model porcupine.Model, isMap bool, h *history, repeats []watch.R
 	q.model.Partition = nil
 	q.ops, q.drops = h.ops, h.doubtful
 	if !q.hasKeys {
+		q.byKey = [][]porcupine.Operation{h.ops}
 		return q
 	}
 	// A Partition need not keep the order or the Metadata, but it must keep the times.
-	inKey := map[int64]bool{}
 	for _, part := range model.Partition(slices.Concat(h.ops, h.doubtful)) {
-		if slices.ContainsFunc(part, q.isFirst) {
-			for _, op := range part {
-				inKey[op.Call] = true
-			}
+		calls := map[int64]bool{}
+		for _, op := range part {
+			calls[op.Call] = true
+		}
+		inKey := func(op porcupine.Operation) bool { return calls[op.Call] }
+		ops := slices.Clone(filter(h.ops, inKey)) // drops the spare capacity
+		q.byKey = append(q.byKey, ops)
+		if inKey(first) {
+			q.ops, q.drops = ops, filter(h.doubtful, inKey)
 		}
 	}
-	q.ops = filter(h.ops, func(op porcupine.Operation) bool { return inKey[op.Call] })
-	q.drops = filter(h.doubtful, func(op porcupine.Operation) bool { return inKey[op.Call] })
 	return q
 }
 

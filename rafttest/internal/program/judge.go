@@ -10,6 +10,7 @@ import (
 
 	"github.com/raft/raft/rafttest/internal/cluster"
 	"github.com/raft/raft/rafttest/internal/rule"
+	"github.com/raft/raft/rafttest/internal/watch"
 )
 
 // judge completes the result of a run that has ended.
@@ -18,6 +19,8 @@ func (r *run) judge() Result {
 	result.DiskUses = r.sabotage.uses(r.ExtraFaults)
 	if result.Failure == nil {
 		result = r.judgeAnswers(result)
+	} else if cause := r.lostStateBefore(result.Failure); cause != nil {
+		result.Failure = cause
 	}
 	if result.Failure != nil {
 		result.Failure.legend = r.ids.legend()
@@ -25,6 +28,25 @@ func (r *run) judge() Result {
 		result.Failure.Trace = r.traceOf(result.Failure)
 	}
 	return result
+}
+
+// lostStateBefore returns the wrong answer of a member that has restarted behind its snapshot, or nil. That member
+// may also lack the addresses of its peers, and the stall then looks like a bug of the transport.
+func (r *run) lostStateBefore(stall *Failure) *Failure {
+	mayBeBehind := func(s *server) bool {
+		return s.join && slices.ContainsFunc(s.status().Restores, func(r watch.Restore) bool { return r.AssumesSnapshot })
+	}
+	if stall.Rule != rule.Recovery || !slices.ContainsFunc(r.servers, mayBeBehind) {
+		return nil
+	}
+	if f := r.judgeAnswers(Result{}).Failure; f != nil && f.hasLikeliestCause(rule.ResumeAtApplied) {
+		return f
+	}
+	return nil
+}
+
+func (f *Failure) hasLikeliestCause(r rule.Rule) bool {
+	return len(f.Suspects) > 0 && f.Suspects[0].Rule == r
 }
 
 func (r *run) judgeAnswers(result Result) Result {

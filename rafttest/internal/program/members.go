@@ -27,6 +27,8 @@ func (r *run) replaceMember() {
 // join adds a member while another one is down, or, with odd seeds, the new one itself. Later, the members
 // know of the change only from their snapshots.
 func (r *run) join() {
+	// A further crash could lose the change, or repair a ConfState that ignores a received snapshot.
+	defer r.traps.postponeProbes()()
 	id := uint64(r.Members) + 1
 	members := map[uint64]string{id: addressOf(id)}
 	for _, s := range r.servers {
@@ -44,8 +46,16 @@ func (r *run) join() {
 		_ = r.tryChange("Add", r.leader(), r.timeout()/6, add) // it may wait for the new member
 		changed := r.leader().status().Last
 		r.writeUntil(60, func() bool { return r.leader().status().First > changed })
+		needsSnapshot := r.leader().knows(joiner) && r.leader().status().First > changed
 		r.cutAllPower()
 		r.repair()
+		if needsSnapshot {
+			// Only a new member can restart with a snapshot, and a state machine at index 0.
+			r.stopClients()
+			r.interruptInstall(joiner, func() bool { return joiner.status().Applied > 0 })
+			r.await(2, func() bool { return joiner.status().Applied >= joiner.status().Committed })
+			r.audit()
+		}
 		r.changeMembers("Add", joiner, 1, add)
 	} else {
 		absent.switchOff(r.anyCrash())
@@ -64,11 +74,12 @@ func (r *run) join() {
 func (r *run) returnToNewLeader(absent, joiner *server) {
 	changed := r.leader().status().Last
 	outran := r.outrun(absent)
+	r.audit() // before the new member leads, and passes a wrong state on
 	if !r.elect(joiner) {
 		return
 	}
 	if outran {
-		r.writeUntil(60, func() bool { return joiner.hasOutrun(absent) && joiner.status().First > changed })
+		r.writeUntil(maxLag/2, func() bool { return joiner.hasOutrun(absent) && joiner.status().First > changed })
 	}
 	term, knewLeader := joiner.status().Term, absent.knows(joiner)
 	r.endFaults()
@@ -79,7 +90,8 @@ func (r *run) returnToNewLeader(absent, joiner *server) {
 	if outran {
 		// The member's next snapshot needs the configuration of the one that it has received.
 		// A further membership change before then would hide an outdated one.
-		r.writeUntilCompaction(absent)
+		r.writeUntilCompaction(absent, maxLag/2)
+		absent.crash(killed) // Watch sees the snapshot of most storages only at a start
 	}
 }
 

@@ -25,16 +25,3 @@ func TestProgramFindsAMemberThatCannotAnswerANewLeader(t *testing.T) {
 		})
 	}
 }
-
-// The twins are in TestProgramPassesCorrectCallers.
-func TestProgramFindsAnOutdatedConfStateAfterAReceivedSnapshot(t *testing.T) {
-	cfg := callerWith(nil, "ignores a received ConfState")
-	cfg.Members = 3
-	for cfg.Seed = 0; cfg.Seed < 20; cfg.Seed += 2 {
-		if f := program.Run(t, cfg).Failure; f != nil {
-			assert.Regexp(t, `^rule (SnapshotMatchesIndex|ResumeAtApplied).*ConfState`, f, "seed %d", cfg.Seed)
-			return
-		}
-	}
-	t.Error("no even seed finds the bug")
-}

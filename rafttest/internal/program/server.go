@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -201,11 +202,12 @@ func (p *process) stopped(what string, err error) {
 		p.crash(killed, fmt.Sprintf(", because it %s: %.160q", what, err))
 	case !s.leaving.Load() && !s.run.watch.WasRemoved(s.raftID()):
 		f := rule.Recovery.Findingf("member %d %s: %v", s.name(), what, err)
-		if p.cannotOpenRemains() {
+		suspects := p.suspectCompacted(err)
+		if len(suspects) == 0 && p.cannotOpenRemains() {
 			f.Fix = "Start has failed before it called Server.Watch, on files whose last changes were cut short. " +
 				"Truncate a torn last write, also one that reads as zeros. Sync each file, and its directory, before anything relies on it."
 		}
-		s.run.fail(f, p.suspectCompacted(err)...)
+		s.run.fail(f, suspects...)
 	}
 }
 
@@ -219,16 +221,28 @@ func (p *process) hasTornWrites() bool {
 	return p.isUsed() && (p.ending == powerLost || p.ending == writesTorn || p.failure.Load() != nil)
 }
 
-// suspectCompacted explains ErrCompacted from Start. The core returns it if the last index of the log has no term,
-// and raftlog's SetApplied if the state machine is behind the log.
-func (p *process) suspectCompacted(err error) []rule.Finding {
-	if p.api.Load() != nil || !errors.Is(err, raft.ErrCompacted) {
-		return nil
-	}
+// appliedBehindLog returns the applied index that raftlog or the core has refused because later entries are compacted.
+func appliedBehindLog(err error) (applied uint64, found bool) {
 	var refused interface{ AppliedIndex() uint64 }
 	if errors.As(err, &refused) {
+		return refused.AppliedIndex(), errors.Is(err, raft.ErrCompacted)
+	}
+	// Watch does not see the index of an AppliedStorage, and the core's error has it only in its text.
+	var compacted uint64
+	_, text, _ := strings.Cut(err.Error(), raft.ErrConfig.Error())
+	_, errScan := fmt.Sscanf(text, ": Applied: %d is not in [%d,", &applied, &compacted)
+	return applied, errScan == nil && applied < compacted
+}
+
+// suspectCompacted explains an error of Start about compacted entries. Either the state machine is behind the log,
+// or the last index of the log has no term.
+func (p *process) suspectCompacted(err error) []rule.Finding {
+	if applied, found := appliedBehindLog(err); found {
 		return []rule.Finding{rule.ResumeAtApplied.Findingf(
-			"the log is compacted beyond the applied index %d: is the state machine behind the stored snapshot?", refused.AppliedIndex())}
+			"the log is compacted beyond the applied index %d: is the state machine behind the stored snapshot?", applied)}
+	}
+	if p.api.Load() != nil || !errors.Is(err, raft.ErrCompacted) {
+		return nil
 	}
 	f := rule.ReadBack.Findingf("Start has failed with ErrCompacted: does Storage.Term return that for the index of LastIndex?")
 	f.Fix = "Keep the term of the last compacted entry. Term must return it for FirstIndex-1, also if the log is empty."

@@ -157,5 +157,13 @@ func (s *shrinker) run(cfg Config, p plan) *Failure {
 	if f == nil || f.Rule != s.failure.Rule || s.needsOneSuspect && len(f.Suspects) != 1 {
 		return nil
 	}
+	if showsLateRestore(s.failure) && !showsLateRestore(f) {
+		return nil
+	}
 	return f
+}
+
+// showsLateRestore reports whether inquiry.lateRestore has named the cause. Most episodes show only its effects.
+func showsLateRestore(f *Failure) bool {
+	return f.Rule == rule.Linearizability && f.hasLikeliestCause(rule.AckEveryReady)
 }

@@ -22,6 +22,7 @@ func (s *server) hasOutrun(absent *server) bool {
 // outrun writes until the leader has compacted entries that an absent member lacks. Some leaders keep those entries,
 // while their followers compact. Then a follower must take over.
 func (r *run) outrun(absent *server) bool {
+	defer r.traps.postponeProbes()() // with another member down, the writes would fail
 	if !r.habits.watched {
 		return r.writeUntil(maxLag/4, func() bool { return false })
 	}
@@ -92,14 +93,73 @@ func (r *run) installSnapshot() {
 		}
 	}
 
-	r.writeUntilCompaction(s)
+	r.readDuringRestore()
+	r.writeUntilCompaction(s, 60)
 	s.crash(r.anyCrash())
 }
 
+// readDuringRestore lets reads wait on a member for a snapshot. They get an old state if the member acknowledges
+// the snapshot before it has restored it.
+func (r *run) readDuringRestore() {
+	s := r.follower()
+	if r.habits.api.Query == nil || !r.habits.followersRead || !r.canSpare(s) {
+		return
+	}
+	defer r.endFaults()
+	defer r.traps.postponeProbes()()
+	r.cutOff(s)
+	r.resetConnections(s)
+	if !r.outrunExactly(s) {
+		return
+	}
+	r.stopClients()
+	began, questions := r.history.begin(), r.history.latestQuestions(4)
+	ask := func(s *server) {
+		r.together(len(questions), time.Microsecond, func(i int) { _ = r.read(s, []byte(questions[i]), r.timeout()/6) })
+	}
+	ask(r.leader())
+	r.history.skipKeys()
+	r.traps.set(func(m moment) bool {
+		if m.event.Kind == watch.SendsSnapshot {
+			r.goroutines.Go(func() { ask(s) })
+		}
+		return m.event.Kind == watch.AcksSnapshot
+	}, func(moment) {
+		// A program may let reads wait for an applied index of its own, which only a later entry raises too early.
+		r.goroutines.Go(func() {
+			r.burst(r.leader(), 1, r.timeout()/6)
+			ask(s)
+		})
+	})
+	r.repair()
+	r.await(10, r.traps.isSprung)
+	r.pause(0.3)
+	if r.history.differsSince(began) {
+		r.pause(10)
+		ask(s) // for inquiry.lateRestore
+	}
+}
+
+// outrunExactly is like outrun, but tries to leave no entry after the leader's snapshot.
+func (r *run) outrunExactly(absent *server) bool {
+	for range 40 {
+		question, err := r.write(r.leader(), r.timeout()/6)
+		if err != nil {
+			break
+		}
+		r.pause(0.03)
+		_ = r.read(r.leader(), question, r.timeout()/6) // Watch sees a compaction only with the next Ready
+		if r.leader().hasOutrun(absent) {
+			return true
+		}
+	}
+	return r.outrun(absent)
+}
+
 // writeUntilCompaction gives a member the chance to take a snapshot of its own.
-func (r *run) writeUntilCompaction(s *server) {
+func (r *run) writeUntilCompaction(s *server, limit int) {
 	first := s.status().First
-	r.writeUntil(60, func() bool { return s.status().First > first })
+	r.writeUntil(limit, func() bool { return s.status().First > first })
 }
 
 // serveFromSnapshot lets a member that is cut off catch up by a snapshot, and audits it. It returns false if none is needed.
@@ -179,12 +239,18 @@ func (r *run) interruptSnapshots() {
 	r.loseSnapshot(s, 0)
 	r.loseSnapshot(s, r.clock.units(0.001)) // it has been written, but has not arrived
 
+	r.interruptInstall(s, func() bool { return s.status().Applied+1 >= r.leader().status().First })
+}
+
+// interruptInstall crashes the receiver of a snapshot one disk operation later each time. So its last start
+// finds the snapshot stored, but not yet restored.
+func (r *run) interruptInstall(s *server, isInstalled func() bool) {
 	acked := onEvent(watch.AcksSnapshot).on(s)
 	for ops := range 16 {
 		inWrite := onEvent(watch.GetsSnapshot).on(s).thenDiskOps(ops)
 		r.traps.set(func(m moment) bool { return inWrite(m) || acked(m) }, crashing(r.anyCrash()))
 		r.repair()
-		hasIt := func() bool { return s.isUp() && s.status().Applied+1 >= r.leader().status().First }
+		hasIt := func() bool { return s.isUp() && isInstalled() }
 		if !r.await(10, func() bool { return r.traps.isSprung() || hasIt() }) || hasIt() {
 			return
 		}

@@ -45,3 +45,29 @@ func TestSnapshotAtTheCommitIndexIsFound(t *testing.T) {
 	_, f := firstFailure(t, cfg)
 	assert.Regexp(t, "SnapshotMatchesIndex|Linearizability", f.Rule)
 }
+
+// The twins are in TestProgramPassesCorrectCallers.
+func TestFourSeedsNameMistakesWithReceivedSnapshots(t *testing.T) {
+	tier.Slow(t)
+	for _, tt := range []struct{ quirks, only, want string }{
+		{"ignores a received ConfState", "replaceMember", `^rule SnapshotMatchesIndex.*ConfState`},
+		{"ignores a received ConfState, own storage", "replaceMember", `^rule ResumeAtApplied.*ConfState`},
+		{"a state file, no restore into an empty state", "replaceMember", `^rule ResumeAtApplied.*still behind that snapshot`},
+		{"restores in the background", "installSnapshot", `^rule AckEveryReady.*restores in the background`},
+	} {
+		t.Run(tt.quirks, func(t *testing.T) {
+			cfg := callerWith(nil, quirks(tt.quirks)...)
+			cfg.Members, cfg.Only = 3, "probeSyncs "+tt.only
+			var f *program.Failure
+			for cfg.Seed = 0; cfg.Seed < 4 && f == nil; cfg.Seed++ {
+				f = program.Run(t, cfg).Failure
+			}
+			require.NotNil(t, f)
+			cause := f.Finding
+			if len(f.Suspects) > 0 {
+				cause = f.Suspects[0]
+			}
+			assert.Regexp(t, tt.want, "rule "+string(cause.Rule)+": "+cause.Text, "%v", f)
+		})
+	}
+}

@@ -2,6 +2,7 @@ package program
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/rafttest/internal/watch"
@@ -39,6 +40,8 @@ type traps struct {
 	trigger trigger
 	fault   func(moment)
 	probes  map[watch.EventKind]int
+	// postponed counts the calls of postponeProbes that are in force.
+	postponed atomic.Int32
 }
 
 func (t *traps) set(when trigger, fault func(moment)) {
@@ -72,11 +75,17 @@ func (t *traps) allowProbes() {
 	t.probes = map[watch.EventKind]int{}
 }
 
+// postponeProbes is for steps that need the members to keep running.
+func (t *traps) postponeProbes() (resume func()) {
+	t.postponed.Add(1)
+	return func() { t.postponed.Add(-1) }
+}
+
 // mayProbe counts a power failure after an unsynced write of this kind. One is enough.
 func (t *traps) mayProbe(kind watch.EventKind) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.probes == nil {
+	if t.probes == nil || t.postponed.Load() > 0 {
 		return false
 	}
 	t.probes[kind]++

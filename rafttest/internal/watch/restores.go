@@ -24,6 +24,9 @@ type Restore struct {
 	// Replays is set for a restart without Config.Applied, after which a compacted log is replayed. That is right
 	// only if the caller skips entries by itself, or its state happens to be that of the compaction.
 	Replays bool
+	// AssumesSnapshot is set for a restart without Config.Applied, right after a received snapshot. If a state machine
+	// reports index 0, the core assumes that it has that snapshot.
+	AssumesSnapshot bool
 }
 
 func (m *member) addRestore(r Restore) {
@@ -43,8 +46,17 @@ func (m *member) noteSnapshot(index uint64) {
 	m.addRestore(Restore{Index: index, IsSnapshot: true, Finding: m.finding(rule.ApplyInOrder, "got a Ready.Snapshot at index %d", index)})
 }
 
+// hasReceived reports whether a Ready had a snapshot at this index, also in an earlier run.
+func (m *member) hasReceived(index uint64) bool {
+	return slices.ContainsFunc(m.signs.restores, func(r Restore) bool { return r.IsSnapshot && r.Index == index })
+}
+
 func (m *member) noteRestart() {
-	if m.reached > 0 {
+	switch {
+	case !m.start.appliedInConfig && m.hasReceived(m.applied):
+		f := m.finding(rule.ResumeAtApplied, "restarted without Config.Applied, after it had stored a received snapshot at index %d", m.applied)
+		m.addRestore(Restore{Index: m.applied, AssumesSnapshot: true, Finding: f})
+	case m.reached > 0:
 		m.addRestore(Restore{Index: m.applied, Finding: m.finding(rule.ResumeAtApplied, "restarted with Applied %d", m.applied)})
 	}
 }
@@ -66,7 +78,7 @@ func (m *member) noteReplayBehind(snapshot uint64) {
 }
 
 func (m *member) markReplay(f rule.Finding) {
-	if last := len(m.signs.restores) - 1; last >= 0 && !m.signs.restores[last].IsSnapshot {
+	if last := len(m.signs.restores) - 1; last >= 0 && !m.signs.restores[last].IsSnapshot && !m.signs.restores[last].AssumesSnapshot {
 		m.signs.restores = slices.Clone(m.signs.restores)
 		m.signs.restores[last].Finding = f
 		m.signs.restores[last].Replays = true
