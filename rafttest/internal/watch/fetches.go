@@ -16,6 +16,10 @@ type fetches struct {
 	awaited map[uint64]int
 	// takenAt is the tick of the last call of TakeFetches.
 	takenAt int
+	// abandoned describes the last long wait that has ended without a result, at the tick abandonedAt.
+	// A leader gives up its leadership after such a wait.
+	abandoned   []rule.Finding
+	abandonedAt int
 }
 
 func (m *member) HoldsFetches() bool { return m.server.HoldsFetches() }
@@ -26,6 +30,12 @@ func (m *member) FetchesAwaited(members []uint64) {
 	m.lock()
 	defer m.unlock()
 	before := m.fetches.awaited
+	for id, since := range before {
+		if m.signs.ticks-since > longWait*m.start.electionTick && !slices.Contains(members, id) {
+			m.fetches.abandoned = m.describeWait(id, since)
+			m.fetches.abandonedAt = m.signs.ticks
+		}
+	}
 	m.fetches.awaited = map[uint64]int{}
 	for _, id := range members {
 		since, waited := before[id]
@@ -48,21 +58,26 @@ func (m *member) Fetched(id uint64) {
 	delete(m.fetches.awaited, id)
 }
 
-// suspectFetch looks for a result that the member has needed since before a tick.
+// suspectFetch looks for a result that the member has needed since before a tick, or has given up on after it.
 func (m *member) suspectFetch(tick int) []rule.Finding {
 	for _, id := range slices.Sorted(maps.Keys(m.fetches.awaited)) {
-		since := m.fetches.awaited[id]
-		if since >= tick {
-			continue
+		if since := m.fetches.awaited[id]; since < tick {
+			return m.describeWait(id, since)
 		}
-		purpose, missing := fmt.Sprint("for member ", id), "Fetched has not got its result"
-		if id == raft.None {
-			purpose = "of entries to apply"
-		}
-		if m.fetches.takenAt <= since {
-			missing = "TakeFetches was not called"
-		}
-		return []rule.Finding{m.finding(rule.FinishFetches, "has waited %d ticks for a Fetch %s, but %s", m.signs.ticks-since, purpose, missing)}
+	}
+	if m.fetches.abandonedAt > tick {
+		return m.fetches.abandoned
 	}
 	return nil
+}
+
+func (m *member) describeWait(id uint64, since int) []rule.Finding {
+	purpose, missing := fmt.Sprint("for member ", id), "Fetched has not got its result"
+	if id == raft.None {
+		purpose = "of entries to apply"
+	}
+	if m.fetches.takenAt <= since {
+		missing = "TakeFetches was not called"
+	}
+	return []rule.Finding{m.finding(rule.FinishFetches, "has waited %d ticks for a Fetch %s, but %s", m.signs.ticks-since, purpose, missing)}
 }
