@@ -15,6 +15,7 @@ import (
 	"github.com/raft/raft"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
+	"github.com/raft/raft/raftpb"
 )
 
 func TestStartRefusesWrongDirectory(t *testing.T) {
@@ -157,5 +158,29 @@ func TestCloseHandsOverLeadership(t *testing.T) {
 		c.stop(1)
 		synctest.Wait()
 		require.Contains(c, []uint64{2, 3}, c.members[2].node.Status().Lead)
+	})
+}
+
+func TestHeartbeatsDoNotQueueForBusyWorker(t *testing.T) {
+	withCluster(t, variant{}, func(c *cluster) {
+		c.stop(3) // its transport now drops all messages
+		node, err := raft.RestartNode(&raft.Config{ID: 3, Storage: raft.NewMemoryStorage()})
+		require.NoError(c, err)
+		defer node.Stop()
+		m := &member{node: node, transport: c.members[3].transport, running: c.Context()}
+		worker := make(chan []raft.Ready)
+		go func() { _ = m.loop(worker) }()
+		heartbeat := func(term uint64) {
+			require.NoError(c, node.Step(c.Context(), &raftpb.Message{Type: raftpb.MsgHeartbeat, From: 1, To: 3, Term: term}))
+			synctest.Wait()
+		}
+		heartbeat(2)
+		queue := <-worker
+		node.AckAppend(queue[len(queue)-1].Mark)
+		for range 100 {
+			heartbeat(2)
+		}
+		heartbeat(3)
+		require.Equal(c, 1, len(<-worker), "only the new term needs the worker")
 	})
 }

@@ -28,7 +28,9 @@ func (m *member) loop(worker chan<- []raft.Ready) error {
 				return m.node.Err()
 			}
 			m.send(rd.Messages) // messages that must wait for a write come in a later Ready
-			queue = append(queue, rd)
+			if rd.HardState != nil || rd.Snapshot != nil || len(rd.Entries)+len(rd.CommittedEntries) > 0 {
+				queue = append(queue, rd) // heartbeats must not pile up while the disk hangs
+			}
 		case next <- queue:
 			queue = nil
 		case <-m.running.Done():
