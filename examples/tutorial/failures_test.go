@@ -1,6 +1,7 @@
 package main
 
 import (
+	"math"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -182,5 +183,18 @@ func TestHeartbeatsDoNotQueueForBusyWorker(t *testing.T) {
 		}
 		heartbeat(3)
 		require.Equal(c, 1, len(<-worker), "only the new term needs the worker")
+	})
+}
+
+func TestRestartWithAnotherSnapshotInterval(t *testing.T) {
+	withCluster(t, variant{}, func(c *cluster) {
+		for _, every := range []uint64{1, 40, math.MaxUint64, 2} {
+			c.stop(3)
+			cfg := c.config(3, hostOf(3))
+			cfg.snapshotEvery = every
+			require.NoError(c, c.start(cfg))
+			c.fill(3, "second")
+		}
+		c.stop(3)
 	})
 }

@@ -23,7 +23,7 @@ func snapshotFile(index uint64) string { return fmt.Sprintf("%s%020d", snapshotP
 // maybeSnapshot writes the file first, so that the log never refers to a missing one.
 func (m *member) maybeSnapshot() error {
 	index := m.applied.Index
-	if index < m.snapshotIndex+m.snapshotEvery {
+	if index-m.snapshotIndex < m.snapshotEvery {
 		return nil
 	}
 	err := m.dir.write(snapshotFile(index), func(w io.Writer) error { return encodeState(w, m.applied, m.state) })
