@@ -1,6 +1,7 @@
 package main
 
 import (
+	"log/slog"
 	"math"
 	"path/filepath"
 	"strings"
@@ -197,4 +198,35 @@ func TestRestartWithAnotherSnapshotInterval(t *testing.T) {
 		}
 		c.stop(3)
 	})
+}
+
+// hangingState hangs in Commit until the test ends.
+type hangingState struct {
+	stateMachine
+	release <-chan struct{}
+}
+
+func (s hangingState) Commit(position) error {
+	<-s.release
+	return nil
+}
+
+func TestStopIsVisibleWhileDiskHangs(t *testing.T) {
+	for cause, logged := range map[error]bool{syscall.EIO: true, nil: false} {
+		withCluster(t, variant{}, func(c *cluster) {
+			c.stop(3)
+			c.fill(1, "second")
+			var log strings.Builder
+			cfg := c.config(3, hostOf(3))
+			cfg.state = hangingState{cfg.state, c.Context().Done()}
+			cfg.logger = slog.New(slog.NewTextHandler(&log, nil))
+			require.NoError(c, c.start(cfg))
+			time.Sleep(4 * electionTimeout)
+			c.members[3].stop(cause)
+			synctest.Wait()
+			require.Equal(c, logged, strings.Contains(log.String(), "the member is stopping"))
+			_, err := c.dial(c.deadline(), hostOf(3))
+			require.ErrorIs(c, err, syscall.ECONNREFUSED)
+		})
+	}
 }

@@ -35,7 +35,7 @@ var (
 func main() {
 	flag.Parse()
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer cancel()
+	context.AfterFunc(ctx, cancel) // a second signal kills the process, in case the stop hangs
 	if err := runCommand(ctx); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)

@@ -21,8 +21,12 @@ func (m *member) run() {
 	m.tasks.Go(func() { m.stop(m.loop(queues)) })
 	m.tasks.Go(func() { m.stop(m.work(queues)) })
 
-	m.tasks.Wait()
+	<-m.running.Done()
+	if cause := context.Cause(m.running); cause != context.Canceled {
+		m.logger.Error("the member is stopping", "error", cause) // now, because the disk may hang
+	}
 	_ = server.Close()
+	m.tasks.Wait()
 	m.transport.Stop()
 	m.node.Stop()
 	// The node's error comes first: the worker may have seen only ErrStopped.
