@@ -29,7 +29,7 @@ import (
 // channels or timers. So they must not use real sockets, or wait for a mutex whose holder waits for time to pass.
 // The clock of each run starts at the real date, so that certificates are valid.
 //
-// [The manual]: https://github.com/raft/raft/blob/main/docs/core/testing.md
+// [The manual]: https://github.com/raft/raft/blob/main/docs/core/testing-program.md
 type Program struct {
 	// Start starts a member from the data on its server. It is called again after each crash. If it waits
 	// for other members, it must use a timeout: if the server crashes while Start runs, that call loses

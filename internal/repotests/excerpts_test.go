@@ -13,9 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// pagesWithUntestedCode are exempt from TestDocsOfCoreShowTestedCode. Add none.
-var pagesWithUntestedCode = []string{"raftlog.md", "reads.md"}
-
 // unindented joins lines so that one result contains another only as a run of whole lines.
 func unindented(lines []string) string {
 	var text strings.Builder
@@ -60,11 +57,7 @@ func TestDocsOfCoreShowTestedCode(t *testing.T) {
 	require.NotEmpty(t, pages)
 	for _, page := range pages {
 		untested := untestedBlocks(t, files, page)
-		if slices.Contains(pagesWithUntestedCode, path.Base(page)) {
-			assert.NotEmpty(t, untested, "%s needs no exemption any more", page)
-		} else {
-			assert.Empty(t, untested, "%s: copy each Go block from a tested file that the page links", page)
-		}
+		assert.Empty(t, untested, "%s: copy each Go block from a tested file that the page links", page)
 	}
 }
 

@@ -18,7 +18,7 @@ type boltDatabase struct{ *bbolt.DB }
 // OpenBolt opens a Database in dir, which must exist.
 //
 // bbolt has checksums only for its meta pages. If the newer one is corrupt, it opens without an error, and without the
-// last commit. This example does not detect that. Read "Pebble and bbolt" in docs/core/storage.md before you copy it.
+// last commit. This example does not detect that. Read "Pebble and bbolt" in docs/core/own-storage.md before you copy it.
 func OpenBolt(dir string, options *bbolt.Options) (Database, error) {
 	db, err := bbolt.Open(filepath.Join(dir, "raft.db"), 0o600, options)
 	if err != nil {

@@ -24,7 +24,7 @@ type pebbleDatabase struct {
 // deleted the corrupt file by then, so replace the member.
 //
 // OpenPebble misses the loss of writes from shortly before a power failure, if these are also corrupt. Read "Pebble and
-// bbolt" in docs/core/storage.md before you copy it.
+// bbolt" in docs/core/own-storage.md before you copy it.
 func OpenPebble(dir string, options *pebble.Options) (Database, error) {
 	options = options.Clone()
 	if options.EventListener == nil {
