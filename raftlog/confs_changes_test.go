@@ -217,3 +217,19 @@ func TestSnapshotWithAnUnexplainedConfigurationIsReported(t *testing.T) {
 		})
 	}
 }
+
+// An application may encrypt its entries before it saves them.
+func TestUndecodableChangeExplainsAConfiguration(t *testing.T) {
+	for name, voters := range map[string][]uint64{"given": {1, 2}, "inherited": nil} {
+		t.Run(name, func(t *testing.T) {
+			l := newChangingLog(t)
+			sealed := &raftpb.Entry{Term: 1, Index: 2, Type: raftpb.EntryConfChange, Data: []byte{0xff}}
+			require.NoError(t, l.batch.Save(l.group(), nil, []*raftpb.Entry{sealed}, nil))
+			l.save(3)
+			l.snapshot(6, voters...)
+			l.snapshot(7, 1, 2)
+			l.write()
+			require.NotRegexp(t, "level=(WARN|ERROR)", l.logged.String())
+		})
+	}
+}
