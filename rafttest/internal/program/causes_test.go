@@ -135,3 +135,30 @@ func TestAStateBehindItsSnapshotIsNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestAStallIsBlamedOnALostStateOnlyAfterAWrongAnswer(t *testing.T) {
+	tier.Slow(t)
+	for quirk, want := range map[string]rule.Rule{
+		"no restore into an empty state":    rule.ResumeAtApplied,
+		"no Applied, skips applied entries": rule.Recovery,
+	} {
+		t.Run(quirk, func(t *testing.T) {
+			cfg := callerWith(nil, quirks("a state file, "+quirk)...)
+			cfg.Only, cfg.Seed = "replaceMember quiet", 1
+			start := cfg.Start
+			cfg.Start = func(s program.Server) (program.Process, error) {
+				p, err := start(s)
+				if s.Join { // so each run stalls
+					p.Do = func(context.Context, []byte) ([]byte, error) { return nil, raft.ErrProposalDropped }
+				}
+				return p, err
+			}
+			if want == rule.Recovery {
+				_, f := firstFailure(t, cfg)
+				assert.Equal(t, want, f.Rule)
+				return
+			}
+			assert.Equal(t, rule.Linearizability, requireFound(t, cfg, want).Rule)
+		})
+	}
+}
