@@ -450,7 +450,7 @@ func (q *inquiry) describeRestore(r watch.Restore, wrong porcupine.Operation, is
 			f.Rule = rule.SnapshotMatchesIndex
 		}
 	}
-	if r.Replays {
+	if r.Replays && !r.AssumesSnapshot {
 		return f
 	}
 	f.Text += ": " + question

@@ -17,9 +17,10 @@ type fetches struct {
 	// takenAt is the tick of the last call of TakeFetches.
 	takenAt int
 	// abandoned describes the last long wait that has ended without a result, at the tick abandonedAt.
-	// A leader gives up its leadership after such a wait.
-	abandoned   []rule.Finding
-	abandonedAt int
+	// A leader gives up its leadership after such a wait. abandonedFor is its Fetch.For.
+	abandoned    []rule.Finding
+	abandonedAt  int
+	abandonedFor uint64
 }
 
 func (m *member) HoldsFetches() bool { return m.server.HoldsFetches() }
@@ -34,6 +35,7 @@ func (m *member) FetchesAwaited(members []uint64) {
 		if m.signs.ticks-since > longWait*m.start.electionTick && !slices.Contains(members, id) {
 			m.fetches.abandoned = m.describeWait(id, since)
 			m.fetches.abandonedAt = m.signs.ticks
+			m.fetches.abandonedFor = id
 		}
 	}
 	m.fetches.awaited = map[uint64]int{}
@@ -55,6 +57,9 @@ func (m *member) FetchesTaken() {
 func (m *member) Fetched(id uint64) {
 	m.lock()
 	defer m.unlock()
+	if _, isAwaited := m.fetches.awaited[id]; !isAwaited && id == m.fetches.abandonedFor {
+		m.fetches.abandoned = nil // the read was only slow
+	}
 	delete(m.fetches.awaited, id)
 }
 

@@ -63,7 +63,14 @@ func (m *member) noteRestart() {
 
 // noteReplay adds to a restart that it lacked Config.Applied, although the log was compacted.
 func (m *member) noteReplay() {
-	m.markReplay(m.finding(rule.ResumeAtApplied, "restarted without Config.Applied, and got the entries from %d on", m.start.first))
+	r := m.editRestart()
+	if r == nil {
+		return
+	}
+	r.Replays = true
+	if !r.AssumesSnapshot {
+		r.Finding = m.finding(rule.ResumeAtApplied, "restarted without Config.Applied, and got the entries from %d on", m.start.first)
+	}
 }
 
 // noteReplayBehind is like noteReplay, if the index of the stored snapshot is known. It is 0 if there is none.
@@ -77,10 +84,21 @@ func (m *member) noteReplayBehind(snapshot uint64) {
 	}
 }
 
+// markReplay is for a restart whose replay does not begin at the stored snapshot.
 func (m *member) markReplay(f rule.Finding) {
-	if last := len(m.signs.restores) - 1; last >= 0 && !m.signs.restores[last].IsSnapshot && !m.signs.restores[last].AssumesSnapshot {
-		m.signs.restores = slices.Clone(m.signs.restores)
-		m.signs.restores[last].Finding = f
-		m.signs.restores[last].Replays = true
+	if r := m.editRestart(); r != nil {
+		r.Finding = f
+		r.Replays = true
+		r.AssumesSnapshot = false
 	}
+}
+
+// editRestart returns the last restore if it is a restart, or nil. It copies the list, which a Status may share.
+func (m *member) editRestart() *Restore {
+	last := len(m.signs.restores) - 1
+	if last < 0 || m.signs.restores[last].IsSnapshot {
+		return nil
+	}
+	m.signs.restores = slices.Clone(m.signs.restores)
+	return &m.signs.restores[last]
 }

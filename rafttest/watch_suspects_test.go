@@ -1,0 +1,64 @@
+package rafttest_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft"
+)
+
+// suspects ends the watched test as a failed one, and returns the log of Watch.
+func (c *rawCluster) suspects() string {
+	c.reports.failed = true
+	c.reports.end()
+	assert.Empty(c.t, c.reports.errors)
+	return strings.Join(c.reports.logs, "\n")
+}
+
+func TestWatchSuspectsAReplayAfterAReceivedSnapshot(t *testing.T) {
+	noApplied := func(cfg *raft.Config) { cfg.Applied = 0 }
+	for _, tt := range []struct {
+		name, want string
+		adjust     []func(*raft.Config)
+	}{
+		{"no Applied", "member 3 restarted with a snapshot at index 9, but got the entries from 8 on again", []func(*raft.Config){noApplied}},
+		{"an own storage", "ResumeAtApplied: member 3 restarted without Config.Applied", []func(*raft.Config){noApplied, ownStorage}},
+		{"with Applied", "^$", nil},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			c := newRawCluster(t)
+			c.bootstrap()
+			c.cut = 3
+			c.propose(1, 3)
+			c.members[1].snapshot(7, c.members[1].conf, 7)
+			c.cut = 0
+			c.tick(3)
+			c.propose(1, 2)
+			_, err := c.members[3].disk.CreateSnapshot(9, c.members[3].conf, nil)
+			require.NoError(t, err)
+			c.restart(3, tt.adjust...)
+			c.settle()
+			assert.Regexp(t, tt.want, c.suspects())
+		})
+	}
+}
+
+func TestWatchSuspectsAnAbandonedFetchUntilItsResultArrives(t *testing.T) {
+	for arrives, want := range map[bool]string{false: "Fetched has not got its result", true: "^$"} {
+		c := newRawCluster(t)
+		c.bootstrap(backgroundFetch)
+		c.lag()
+		leader := c.members[1]
+		slow := leader.TakeFetches()[0]
+		c.tick(35)
+		require.NoError(t, leader.TransferLeader(2))
+		c.tick(2)
+		if arrives {
+			require.NoError(t, leader.Fetched(slow.Do(leader.disk)))
+		}
+		assert.Regexp(t, want, c.suspects())
+	}
+}
