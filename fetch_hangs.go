@@ -10,7 +10,7 @@ import (
 
 // A leader whose Fetch hangs still sends heartbeats, so no other member would replace it. It checks
 // its fetches once in each election timeout. After maxStalledChecks, it logs an error, and hands
-// over to another voter. See docs/core/storage.md, "Slow reads".
+// over to another voter. See docs/core/slow-reads.md, "A read that hangs".
 //
 // A slow read looks the same, and a handover wastes it. Two rules protect it:
 //   - A member doubles its limit after each term that it gives up. So if all disks are equally

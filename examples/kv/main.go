@@ -1,5 +1,5 @@
-// Kv is a replicated key-value store on the core. It is a service to learn from, not one to run in production or to
-// build on: for that, use package replica.
+// Kv is a replicated key-value store on the core. It shows what overload, full disks and operators' mistakes add
+// to examples/tutorial, which is the one to copy. It is not for production.
 //
 // Without flags, it runs three members:
 //
