@@ -9,7 +9,7 @@ import (
 
 // With Config.FollowerCommit, a leader sends a permit to a follower that waits for an entry. The
 // permit says: "This entry is durable here, and we two are a quorum." The follower commits the
-// entry once it is durable there, too. docs/develop/proofs-reads.md has the proof.
+// entry once it is durable there, too. docs/core/follower-commits.md says why that is safe.
 
 // proposed handles MsgProp on the leader.
 func (r *raft) proposed(m *raftpb.Message) error {

@@ -120,4 +120,25 @@ var tableReads = []Mutant{
 			{File: "readonly.go", Old: `if first < 0 {`, New: `if first < 0 || (m.Reject && m.From != r.lead) {`},
 		},
 	},
+	{
+		Number: "412b", Name: "calls-overtake-the-clock", File: "node_loop.go", Test: "TestNodeClockCountsAPauseRightAfterItsReading",
+		Change:   "A Node handles reads that arrived after it read the clock.",
+		Expected: rules(Linearizability),
+		Old:      `for range queued {`,
+		New:      `for range max(queued, len(n.inbox)) {`,
+	},
+	{
+		Number: "412c", Name: "promise-before-the-clock", File: "node_loop.go", Test: "TestNodeClockKeepsThePromiseOfAFollower",
+		Change:   "A Node counts older ticks after a heartbeat, so they shorten its promise.",
+		Expected: rules(Linearizability),
+		Old:      `n.tick() // after len,`,
+		New:      `// after len,`,
+	},
+	{
+		Number: "412d", Name: "lease-survives-a-step-back", File: "node_loop.go", Test: "TestNodeClockEndsTheLeaseOfAPausedLeader",
+		Change:   "A leader keeps its lease although its clock went backwards.",
+		Expected: rules(Linearizability),
+		Old:      `n.rn.raft.skipUnknownTime()`,
+		New:      ``,
+	},
 }
