@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -303,6 +304,7 @@ func TestSnapshotWaitsForPreviousOne(t *testing.T) {
 }
 
 func TestSnapshotDoesNotDelayMessages(t *testing.T) {
+	tier.Slow(t)
 	overTCPAndTLS(t, func(t *testing.T, c *cluster) {
 		open := make(chan struct{})
 		sink := &fakeSink{before: func(ctx context.Context, _ io.Reader) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/replica/disk"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/replica"
 )
 
@@ -54,6 +55,7 @@ func writeSteadily(t *testing.T, m *counterMember) {
 }
 
 func TestFetchThatHangsMovesTheLeader(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		groups         uint64
@@ -159,6 +161,7 @@ func TestFetchInALongQueueMovesNoLeader(t *testing.T) {
 
 // Of five voters, one is down and two lag. Only hosts 1 and 2 have the whole log.
 func TestFetchThatHoldsUpCommits(t *testing.T) {
+	tier.LongWithRace(t)
 	t.Parallel()
 	for _, tt := range []struct {
 		slowDisks         int

@@ -175,6 +175,7 @@ func (c conforming) Reopen() (storagetest.Store, error) {
 }
 
 func TestStorageContract(t *testing.T) {
+	tier.LongWithRace(t)
 	for name, tail := range map[string]int64{
 		"with recent entries in memory": 0, "with few entries in memory": 120, "with none in memory": -1,
 	} {

@@ -38,6 +38,7 @@ func forHandlers(t *testing.T, test func(*testing.T, servers, load)) {
 }
 
 func TestOverloadOfClientsThatHangUp(t *testing.T) {
+	tier.LongWithRace(t)
 	forHandlers(t, func(t *testing.T, s servers, l load) {
 		l.Skip, l.Lasts = 10*time.Second, tier.Size[time.Duration](15, 30)*time.Second
 		for _, l.Rate = range tier.Size([]int{150}, []int{65, 150, 500}) {

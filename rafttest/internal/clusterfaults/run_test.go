@@ -29,6 +29,7 @@ const (
 )
 
 func TestFaults(t *testing.T) {
+	tier.Slow(t)
 	seeds := tier.Size[uint64](5, defaultSeeds) // the fifth seed is the first with Hosts
 	if text := os.Getenv("RAFTTEST_SEEDS"); text != "" {
 		var err error
