@@ -259,7 +259,7 @@ func (r *run) finish() {
 	if r.failure != "" {
 		r.t.Errorf("seed %d fails %s\nsettings: %+v\nfaults:\n%s\n"+
 			"Goroutines may run in another order each time, so repeat the seed until it fails:\n"+
-			"RAFTTEST_SEEDS=%d go test ./rafttest/internal/clusterfaults -run 'TestFaults/seed=%[5]d$' -count 100 -failfast",
+			"RAFTTEST_LONG=ci RAFTTEST_SEEDS=%d go test ./rafttest/internal/clusterfaults -run 'TestFaults/seed=%[5]d$' -count 100 -failfast",
 			r.seed, r.failure, r.settings, strings.Join(r.events, "\n"), r.seed)
 	}
 }
