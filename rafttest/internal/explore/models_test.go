@@ -23,7 +23,7 @@ var statesOf = map[string]uint64{
 	"changes": 3_958, "changes-pre-vote": 8_920, "changes-news": 10_292, "changes-snapshot": 1_936,
 	"read-keys": 4_230, "read-rounds": 5_674, "read-half": 51_936, "read-joint": 403,
 	"lease-restart": 92, "lease-transfer": 288_575, "lease-members": 545, "late-acks": 1_157,
-	"fetch": 8_382, "fetch-terms": 240, "fetch-members": 210, "fetch-snapshot": 3_689, "fetch-replay": 1_973,
+	"fetch": 8_688, "fetch-terms": 240, "fetch-members": 210, "fetch-snapshot": 3_689, "fetch-replay": 1_973,
 
 	"replica-election": 11_010, "replica-proposals": 62_590, "replica-crash": 9_194, "replica-transfer": 5_388, "replica-snapshot": 18_949,
 	"replica-remove": 8_727, "replica-replace": 33_719, "replica-permit-all": 4_246, "replica-hooks": 131_457, "replica-clocks": 16_459,
