@@ -13,6 +13,13 @@ type Table []Progress
 
 // Get returns the progress of a member, or nil.
 func (t Table) Get(id uint64) *Progress {
+	for len(t) > 16 { // a binary search pays only in a large table
+		if half := len(t) / 2; id < t[half].ID {
+			t = t[:half]
+		} else {
+			t = t[half:]
+		}
+	}
 	for i := range t {
 		if t[i].ID == id {
 			return &t[i]
