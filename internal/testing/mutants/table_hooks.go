@@ -10,7 +10,7 @@ var tableHooks = []Mutant{
 		New:      "r.becomeFollower(r.term, None)\nr.vote = None\n",
 	},
 	{
-		Number: "416", Name: "withdrawal-forgets-the-vote", File: "hooks.go", Model: "replica-hooks",
+		Number: "416", Name: "withdrawal-forgets-the-vote", File: "election.go", Model: "replica-hooks",
 		Change:   "A pre-candidate that withdraws forgets its vote.",
 		Expected: rules(ElectionSafety),
 		Old:      "\telapsed := r.clock.election\n\tr.becomeFollower(r.term, None)\n\tr.clock.election = elapsed\n",
