@@ -98,6 +98,9 @@ func (nr *nodeReads) submit(rn *RawNode) {
 func (nr *nodeReads) retry(rn *RawNode) {
 	nr.waiting = nr.alive(nr.waiting)
 	nr.submit(rn)
+	if nr.count == 0 {
+		nr.waiting, nr.asked = nil, nil // a map never shrinks
+	}
 }
 
 // readsWaitFor returns the reason why reads cannot be answered at the moment.
