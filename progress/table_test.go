@@ -158,3 +158,15 @@ func TestTableQuorumAllocatesNothing(t *testing.T) {
 		table.Get(5)
 	}))
 }
+
+func TestTableGetInAllSizes(t *testing.T) {
+	var table progress.Table
+	for last := uint64(2); last < 140; last += 2 {
+		table = append(table, progress.Progress{ID: last})
+		require.Nil(t, table.Get(last+1))
+		for i := range table {
+			require.Same(t, &table[i], table.Get(table[i].ID))
+			require.Nil(t, table.Get(table[i].ID-1))
+		}
+	}
+}

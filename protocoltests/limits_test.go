@@ -129,14 +129,6 @@ func TestLimitsStatusAllocatesNothing(t *testing.T) {
 // A process may have thousands of groups, so idle members must free memory allocated in advance.
 func TestLimitsMemoryOfIdleMember(t *testing.T) {
 	const groups = 50
-	heap := func() uint64 {
-		for range 3 { // one collection does not free what earlier tests have left in pools
-			runtime.GC()
-		}
-		var m runtime.MemStats
-		runtime.ReadMemStats(&m)
-		return m.HeapAlloc
-	}
 	var rested []*memcluster.Cluster[*raft.RawNode]
 	for range groups {
 		q := idleCluster(t, 3, func(*raft.Config) {})
@@ -155,11 +147,11 @@ func TestLimitsMemoryOfIdleMember(t *testing.T) {
 		}
 		rested = append(rested, q)
 	}
-	full := heap()
+	full := liveHeap()
 	for _, q := range rested {
 		clear(q.Nodes)
 	}
-	each := int64(full-heap()) / (3 * groups)
+	each := (full - liveHeap()) / (3 * groups)
 	runtime.KeepAlive(rested)
 	t.Logf("%d bytes for each member", each)
 	require.Less(t, each, int64(1579), "an idle member of etcd's raft needs that much: see docs/figures.md")
