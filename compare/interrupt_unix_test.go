@@ -19,9 +19,9 @@ func TestInterruptPrintsFinishedRounds(t *testing.T) {
 	self, err := os.Executable()
 	require.NoError(t, err)
 	for name, args := range map[string][]string{
-		"in memory":            {"-run", "1 entry, encode"},
-		"with members":         {"-run", "apart-1x1:", "-alone"},
-		"beside another build": {"-run", "1 entry, encode", "-beside", self},
+		"in memory":            {"-run", "round of heartbeats"},
+		"with members":         {"-run", "service-1x1:", "-alone"},
+		"beside another build": {"-run", "round of heartbeats", "-beside", self},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()

@@ -2,13 +2,11 @@
 // Markdown tables with the median, the lowest and the highest value, and how many times better this
 // library is.
 //
-//	go -C compare run . -only core,node -rounds 7
+//	go -C compare run . -only core,reads -rounds 7
 //
-// With -manual, it measures only the cases that the manual shows, and writes their table and plot:
+// With -manual, it measures all cases, and writes the tables and the plot of the manual:
 //
 //	go -C compare run . -manual ../docs/figures.md -rounds 3
-//
-// If -only or -run is added, it replaces just the rows of those cases, and keeps the plot.
 //
 // With -beside, it measures this library against another version of it. Copy this directory into a clone of that
 // version, and build it there. The two builds take turns, which last a fraction of a second in most cases with one group:
@@ -21,8 +19,8 @@
 //
 // Below internal, package inmem measures consensus alone, durable replicated state machines with a
 // log on disk, and store the key-value store and etcd. Package stack joins the cores with their logs
-// and transports. Package child gives each of their members a process. Package coldlog gives the cores a log that
-// is slow to read. Package measure runs the rounds, and makes the tables and the plot. Package mixed tests
+// and transports. Package child gives each of their members a process. Package nodes gives the cores simulated
+// links and disks. Package measure runs the rounds, and makes the tables and the plot. Package mixed tests
 // clusters of this library and etcd's raft together.
 package main
 
@@ -40,10 +38,10 @@ import (
 	"strings"
 
 	"github.com/raft/raft/compare/internal/child"
-	"github.com/raft/raft/compare/internal/coldlog"
 	"github.com/raft/raft/compare/internal/durable"
 	"github.com/raft/raft/compare/internal/inmem"
 	"github.com/raft/raft/compare/internal/measure"
+	"github.com/raft/raft/compare/internal/nodes"
 	"github.com/raft/raft/compare/internal/store"
 )
 
@@ -57,10 +55,18 @@ var others = []string{
 	"go.etcd.io/etcd/server/v3",
 }
 
+// The products, as the headings of the manual name them.
+const (
+	theCore    = "The core"
+	theReplica = "`replica`"
+	theStore   = "`raftexample`"
+)
+
 // kind is a kind of work. Its name is a value of -only.
 type kind struct {
-	name  string
-	cases func(measure.Scale) []measure.Case
+	name    string
+	product string
+	cases   func(measure.Scale) []measure.Case
 	// settings is a line for the notes below the tables. It describes the settings of the
 	// libraries.
 	settings string
@@ -73,19 +79,17 @@ func kinds(dir string) []kind {
 	// a sync costs nothing on a file system in memory.
 	below := "; data below " + dir
 	return []kind{
-		{"stack", durable.Stacks(dir), durable.StackSettings() + below},
-		{"coldlog", coldlog.Cases, coldlog.Settings()},
-		{"core", inmem.Core, inmem.Settings()},
-		{"node", inmem.Node, inmem.Settings()},
-		{"reads", inmem.Reads, inmem.Settings()},
-		{"idle", inmem.Idle, inmem.Settings()},
-		{"repair", inmem.Repair, inmem.Settings()},
-		{"encoding", inmem.Encoding, inmem.Settings()},
-		{"durable", durable.OneGroup(dir), durable.Settings() + below},
-		{"restart", durable.Restarts(dir), durable.Settings() + below},
-		{"groups", durable.Groups(dir), durable.GroupSettings() + below},
-		{"overload", durable.Overload(dir), durable.OverloadSettings() + below},
-		{"store", store.Requests(dir), store.Settings() + below},
+		{"stack", theCore, durable.Stacks(dir), durable.StackSettings() + below},
+		{"distance", theCore, nodes.Distance, nodes.Settings()},
+		{"coldlog", theCore, nodes.ColdLog, nodes.Settings()},
+		{"reads", theCore, nodes.Reads, nodes.Settings()},
+		{"core", theCore, inmem.Core, inmem.Settings()},
+		{"idle-node", theCore, nodes.Idle, nodes.Settings()},
+		{"idle", theCore, inmem.Idle, inmem.Settings()},
+		{"durable", theReplica, durable.OneGroup(dir), durable.Settings() + below},
+		{"groups", theReplica, durable.Groups(dir), durable.GroupSettings() + below},
+		{"overload", theReplica, durable.Overload(dir), durable.OverloadSettings() + below},
+		{"store", theStore, store.Requests(dir), store.Settings() + below},
 	}
 }
 
@@ -131,7 +135,10 @@ func run(args []string, out, progress io.Writer) error {
 	machine := measure.ThisMachine(others...)
 	var cases []measure.Case
 	for _, k := range asked {
-		cases = append(cases, k.cases(measure.Scale(o.scale))...)
+		for _, c := range k.cases(measure.Scale(o.scale)) {
+			c.Product = k.product
+			cases = append(cases, c)
+		}
 		if !slices.Contains(machine.Settings, k.settings) {
 			machine.Settings = append(machine.Settings, k.settings)
 		}
@@ -163,9 +170,9 @@ func run(args []string, out, progress io.Writer) error {
 		return err
 	}
 	if o.summary {
-		fmt.Fprint(out, "\n", measure.Summary(results))
+		fmt.Fprint(out, measure.Summary(results))
 	}
-	fmt.Fprintf(out, "\n%v\n%s %s\n", machine, o.extent(rounds), o.legend())
+	fmt.Fprintf(out, "\n%v\n%s %s\n%s\n", machine, o.extent(rounds), o.legend(), measure.Incidents(results))
 	if failure == nil {
 		failure = o.writeManual(machine, rounds, results)
 	}
@@ -191,7 +198,7 @@ func (o options) legend() string {
 }
 
 // choose returns the cases that match -run. With -alone, it omits the other libraries. With
-// -manual, it omits all that the manual does not show.
+// -manual, the failure of any library is reported on the page, and does not end the long run.
 func (o options) choose(cases []measure.Case) (chosen []measure.Case, err error) {
 	pattern, err := regexp.Compile(o.run)
 	if err != nil {
@@ -202,11 +209,10 @@ func (o options) choose(cases []measure.Case) (chosen []measure.Case, err error)
 			continue
 		}
 		if o.manual != "" {
-			if len(c.Headlines) == 0 {
-				continue
-			}
 			c.Extra = max(0, c.ManualRounds-1) / max(1, o.rounds)
-			c.Sides = slices.DeleteFunc(c.Sides, func(s measure.Side) bool { return s.Variant && !c.Names(s.Library) })
+			for i := range c.Sides {
+				c.Sides[i].MayFail = true
+			}
 		}
 		if o.alone {
 			c.Sides = c.Sides[:1]
@@ -252,7 +258,7 @@ func (o options) checkFiles(cases []measure.Case) error {
 	case !strings.HasSuffix(o.plot, ".svg"):
 		return fmt.Errorf("-plot %s: the name must end in .svg, since the plot is one", o.plot)
 	case !slices.ContainsFunc(cases, func(c measure.Case) bool { return c.Concurrency > 0 }):
-		return errors.New("-plot: there is something to plot with -only node, durable, overload, stack or store")
+		return errors.New("-plot: there is something to plot with -only stack, durable or overload")
 	}
 	return checkWritable(o.json, o.plot, o.cpuprofile)
 }
@@ -295,7 +301,7 @@ func parse(args []string, usage io.Writer) (o options, err error) {
 	flags.StringVar(&o.beside, "beside", "", "this program, built with another version of the library: measure it instead of the other libraries, in short turns")
 	flags.BoolVar(&o.summary, "summary", false, "also print the rows that the manual has for the measured cases")
 	flags.StringVar(&o.cpuprofile, "cpuprofile", "", "a file for a processor profile; the process of each member writes one more, with its id after the name")
-	flags.StringVar(&o.manual, "manual", "", "a page, such as ../docs/figures.md: measure the cases that it shows, and write its table and its plot; with -only or -run, just those rows")
+	flags.StringVar(&o.manual, "manual", "", "a page, such as ../docs/figures.md: measure all cases, and write its tables and its plot")
 	flags.StringVar(&o.plot, "plot", "", "a file for a plot of throughput against concurrency, as SVG")
 	if err := flags.Parse(args); errors.Is(err, flag.ErrHelp) {
 		flags.SetOutput(usage)
@@ -307,6 +313,8 @@ func parse(args []string, usage io.Writer) (o options, err error) {
 	switch {
 	case flags.NArg() > 0:
 		return o, fmt.Errorf("%q is no flag; to measure one kind of work, use -only", flags.Arg(0))
+	case o.manual != "" && (o.only != "" || o.run != ""):
+		return o, errors.New("-manual takes all rows from one run: omit -only and -run, or print some rows with -summary")
 	case o.manual != "" && o.alone:
 		return o, errors.New("-manual needs the other libraries: omit -alone")
 	case o.beside != "" && (o.manual != "" || o.summary || o.alone):

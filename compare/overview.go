@@ -23,9 +23,15 @@ const (
 
 var topics = []topic{
 	{"**The core** on disks and sockets: writes of 1 to 512 clients", etcdRaft, "`stack-"},
+	{"… round trips of 100 ms: mean of steady writes, with the same window", etcdRaft, "`far-steady`"},
+	{"… the same, if etcd has a larger window or a caller that batches", etcdRaft, "^… mean, if etcd's"},
+	{"… round trips of 100 ms: longest write of a burst", etcdRaft, "`far-bursts`"},
+	{"… round trips of 100 ms: failovers, median and p99", etcdRaft, "`far-failover`|^… median failover"},
+	{"… in memory: linearizable reads", etcdRaft, "`reads-"},
 	{"… in memory: proposals", etcdRaft, "^the core in memory: a proposal"},
 	{"… longest write while a follower catches up from a simulated slow disk", etcdRaft, "`coldlog-"},
-	{"… memory of an idle member", etcdRaft, "^… memory of an idle member"},
+	{"… memory of an idle `Node`", etcdRaft, "^memory of an idle `Node`"},
+	{"… memory of an idle `RawNode`", etcdRaft, "^memory of an idle `RawNode`"},
 	{"… tick without a heartbeat to send", etcdRaft, "^… tick of a leader"},
 	{"**`replica`**: small writes to one group", bestOfBoth, "`(service-|protobuf-|apart-1x|ordered-)"},
 	{"… large commands or states", "the same", "`(state|size)-"},
@@ -38,7 +44,7 @@ var topics = []topic{
 var ratioRow = regexp.MustCompile(`(?m)^\| ([^|]+) \|.*\| \**([\d.,]+)×[^|]*\|$`)
 
 // overview returns the short table with which the figures begin. It reads the full table
-// instead of results, because a partial run has only some of those.
+// instead of results, so that a test can check the page.
 func overview(table string) string {
 	text := "| work | compared with | times better |\n|---|---|---:|\n"
 	for _, t := range topics {

@@ -110,6 +110,7 @@ func compare(ctx context.Context, scenarios []databases.Scenario, o databases.Op
 	}
 	fmt.Fprintf(out, "\n%v\nMedians of %s of %v. A ratio says how many times better raftsql is (in the worst and the best round).\n",
 		machine, measure.Count(o.Rounds, "round", "rounds"), o.Time)
+	fmt.Fprintln(out, measure.Incidents(results))
 	if o.Beside != "" {
 		fmt.Fprintln(out, measure.PairedLegend)
 	}

@@ -36,17 +36,13 @@ type Load struct {
 
 	// Size is the size of a command. Default valueSize.
 	Size int
-	// Reads is the share of reads among the requests, from 0 to 1. Each stays in the machine for ReadTime.
-	Reads    float64
-	ReadTime time.Duration
+	// Reads is the share of reads among the requests, from 0 to 1.
+	Reads float64
 	// With Tokens, a read need only see the earlier calls of its client. Only this library can do that.
 	Tokens bool
 	// With Barrier, hashicorp/raft reads by Barrier instead of VerifyLeader.
 	Barrier bool
-	// Requests go to the groups First to Last in turn. Default: all groups. With ToLeaders, each goes
-	// to the group's leader, which must be in this process.
-	First, Last int
-	ToLeaders   bool
+	// Requests go to all groups in turn.
 	// With OwnGroups, only the groups that the member leads are used, by their share of Clients.
 	OwnGroups bool
 	// Attempt is the timeout of a request. If it is set, errors are counted and do not end the load.
@@ -64,10 +60,9 @@ type Outcome struct {
 // loadRun is a Load in progress.
 type loadRun struct {
 	Load
-	members [members + 1]*member
+	member  *member
 	command []byte
 	groups  []int
-	leaders []atomic.Uint64 // the last known leader of each group
 	ctx     context.Context
 	fail    context.CancelCauseFunc
 	end     time.Time
@@ -77,8 +72,8 @@ type loadRun struct {
 	latencies     []time.Duration
 }
 
-func (l Load) run(members [members + 1]*member) (Outcome, error) {
-	r := newLoadRun(l, members)
+func (l Load) run(m *member) (Outcome, error) {
+	r := newLoadRun(l, m)
 	const grace = 15 * time.Second // for the last requests
 	ctx, cancel := context.WithTimeout(context.Background(), r.For+grace)
 	defer cancel()
@@ -105,17 +100,15 @@ func (l Load) run(members [members + 1]*member) (Outcome, error) {
 }
 
 // newLoadRun fills in the defaults of a load, and chooses its groups and their share of the clients.
-func newLoadRun(l Load, members [members + 1]*member) *loadRun {
-	l.First = max(1, l.First)
-	l.Last = cmp.Or(l.Last, members[l.Member].cfg.Groups)
+func newLoadRun(l Load, m *member) *loadRun {
 	l.For = cmp.Or(l.For, load.Patience)
-	r := &loadRun{Load: l, members: members, command: measure.Payloads(1, cmp.Or(l.Size, valueSize))[0], leaders: make([]atomic.Uint64, l.Last+1)}
-	for group := l.First; group <= l.Last; group++ {
-		if !l.OwnGroups || members[l.Member].leader(group) == l.Member {
+	r := &loadRun{Load: l, member: m, command: measure.Payloads(1, cmp.Or(l.Size, valueSize))[0]}
+	for group := 1; group <= m.cfg.Groups; group++ {
+		if !l.OwnGroups || m.leader(group) == l.Member {
 			r.groups = append(r.groups, group)
 		}
 	}
-	r.Clients = l.Clients * len(r.groups) / (l.Last - l.First + 1)
+	r.Clients = l.Clients * len(r.groups) / m.cfg.Groups
 	return r
 }
 
@@ -134,12 +127,12 @@ func (r *loadRun) request(ctx context.Context, n int) bool {
 	}
 	group := r.groups[n%len(r.groups)]
 	read := r.Reads > 0 && rand.Float64() < r.Reads
-	for again := false; ; again = true {
+	for {
 		var err error
-		if m := r.target(group, again); read {
-			err = m.read(ctx, group, func() { time.Sleep(r.ReadTime) })
+		if read {
+			err = r.member.read(ctx, group)
 		} else {
-			err = m.write(ctx, group, r.command)
+			err = r.member.write(ctx, group, r.command)
 		}
 		switch {
 		case err == nil:
@@ -158,23 +151,6 @@ func (r *loadRun) request(ctx context.Context, n int) bool {
 		}
 		return false
 	}
-}
-
-// target returns the member for a request. With ToLeaders, it asks for the leader if a request is
-// repeated, and now and then, because leaders may move to balance the hosts.
-func (r *loadRun) target(group int, again bool) *member {
-	m := r.members[r.Member]
-	if !r.ToLeaders {
-		return m
-	}
-	leader := &r.leaders[group]
-	const refreshEvery = 32 // requests, on average
-	unknown := again || leader.Load() == 0
-	mayMove := r.Last > 1
-	if unknown || mayMove && rand.IntN(refreshEvery) == 0 {
-		leader.Store(m.leader(group))
-	}
-	return cmp.Or(r.members[leader.Load()], m)
 }
 
 func (r *loadRun) clients() {
@@ -238,7 +214,7 @@ func (r *loadRun) ordered() {
 		r.latencies = append(r.latencies, time.Since(queue[0].at))
 		queue = queue[1:]
 	}
-	m := r.members[r.Member]
+	m := r.member
 	for n := 0; ; n++ {
 		now := time.Now()
 		timeIsUp := n > 0 && !now.Before(r.end) // the first write is always made

@@ -21,8 +21,7 @@ const patience = 90 * time.Second
 // setup describes a cluster.
 type setup struct {
 	Config
-	roundTrip  time.Duration // if not 0, a proxy before each member delays its traffic
-	oneProcess bool
+	roundTrip time.Duration // if not 0, a proxy before each member delays its traffic
 }
 
 // cluster is one measurement of one library. It controls the processes of the members.
@@ -186,11 +185,7 @@ func (c *cluster) start(s setup) {
 			c.proxies = append(c.proxies, p)
 			s.Members[id] = p.Address()
 		}
-		if id > 1 && s.oneProcess {
-			c.processes[id] = c.processes[1]
-		} else {
-			c.spawn(id)
-		}
+		c.spawn(id)
 	}
 	c.setup = s
 	each(c.open)

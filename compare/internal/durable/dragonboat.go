@@ -147,8 +147,8 @@ func (n *dragonNode) submit(_ context.Context, command []byte) func() error {
 	}
 }
 
-func (n *dragonNode) read(ctx context.Context, group int, f func()) error {
-	_, err := n.host.SyncRead(ctx, uint64(group), f)
+func (n *dragonNode) read(ctx context.Context, group int) error {
+	_, err := n.host.SyncRead(ctx, uint64(group), nil)
 	return dragonError(err)
 }
 
@@ -157,11 +157,6 @@ func (n *dragonNode) leader(group int) uint64 {
 		return id
 	}
 	return 0
-}
-
-func (n *dragonNode) close() error {
-	n.host.Close()
-	return nil
 }
 
 type dragonMachine struct {
@@ -178,10 +173,9 @@ func (m *dragonMachine) Update(entries []sm.Entry) ([]sm.Entry, error) {
 	return entries, m.commit(entries[len(entries)-1].Index)
 }
 
-func (m *dragonMachine) Lookup(f any) (any, error) {
+func (m *dragonMachine) Lookup(any) (any, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	f.(func())()
 	return nil, nil
 }
 

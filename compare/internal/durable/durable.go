@@ -102,12 +102,6 @@ func (s scenario) rounds(n int) scenario {
 	return s
 }
 
-// unlisted keeps a scenario out of the manual.
-func (s scenario) unlisted() scenario {
-	s.Headlines = nil
-	return s
-}
-
 // inTurns marks a scenario that ends with eachTurn, and whose cluster costs little while it waits.
 func (s scenario) inTurns() scenario {
 	s.hasTurns = true
@@ -127,9 +121,9 @@ func OneGroup(dir string) func(measure.Scale) []measure.Case {
 	return func(scale measure.Scale) []measure.Case {
 		return slices.Concat(
 			cases(dir, scale, "Service: structs of 256 B, TLS, 3 members with a process each, synced",
-				writes("service", "structs over TLS", service, 1).rounds(9),
+				writes("service", "structs over TLS", service, 1),
 				writes("service", "structs over TLS", service, 64),
-				writes("service", "structs over TLS", service, 512).rounds(9).
+				writes("service", "structs over TLS", service, 512).
 					and(allocations, allocations),
 				describe("service-2ms", "structs over TLS: writes of 48 clients on all members, with round trips of 2 ms", measure.Throughput, all, balanced).inTurns().
 					and(mostlyReads, "calls, if 90 % are reads").
@@ -139,34 +133,24 @@ func OneGroup(dir string) func(measure.Scale) []measure.Case {
 					and(mostlyReads+withTokens, "on all members with `ReadAfter`, a weaker guarantee"),
 			),
 			cases(dir, scale, "Protobuf: the same data as messages, TLS, 3 members with a process each, synced",
-				writes("protobuf", "protobuf over TLS", Config{Commands: messages, TLS: true}, 1).unlisted(),
-				writes("protobuf", "protobuf over TLS", Config{Commands: messages, TLS: true}, 512).rounds(9),
+				writes("protobuf", "protobuf over TLS", Config{Commands: messages, TLS: true}, 512),
 			),
 			cases(dir, scale, "The slowest calls: structs, TLS, snapshots of 10 MB in all libraries",
-				describe("tail-15k", "p99.9 at 15,000 writes a second, with snapshots", load.P999, all, slowest).rounds(15).
-					and(load.P999+measure.AllRounds, "the same with the disturbed rounds").
-					and(measure.Disturbed, measure.Disturbed).
-					and(load.P99, load.P99).
-					and(longestSync, "control: "+longestSync).
-					and(longestOversleep, "control: "+longestOversleep).
-					and(takenByOthers, "control: "+takenByOthers),
+				describe("tail-15k", "p99.9 at 15,000 writes a second, with snapshots", load.P999, all, slowest).
+					and(load.P99, load.P99),
 			),
-			cases(dir, scale, "Real sizes: a state of 256 MiB, snapshots in all libraries",
-				describe("state-1k", "commands of 1 KiB, with a state of 256 MiB", bandwidth, withLimit, withState(1<<10, 512)).
+			cases(dir, scale, "Real sizes: a state of 64 MiB, snapshots in all libraries",
+				describe("state-1k", "commands of 1 KiB, with a state of 64 MiB", bandwidth, all, withState(1<<10, 512)).
 					and(writtenPerByte, writtenPerByte).and(loggedPerByte, loggedPerByte),
-				describe("state-1024k", "commands of 1 MiB, with a state of 256 MiB", bandwidth, withLimit, withState(1<<20, 16)).
+				describe("state-1024k", "commands of 1 MiB, with a state of 64 MiB", bandwidth, withLimit, withState(1<<20, 16)).
 					and(writtenPerByte, writtenPerByte).and(loggedPerByte, loggedPerByte).andLimitAndMemory(),
 			),
 			cases(dir, scale, "Failover: 3 members with a process each, elections after 500 ms", failovers()...),
 			cases(dir, scale, "Durable: writes of 256 B, 3 members with a process each, synced",
-				writes("apart", "bytes without TLS", Config{}, 1).unlisted(),
-				writes("apart", "bytes without TLS", Config{}, 64).unlisted(),
 				writes("apart", "bytes without TLS", Config{}, 512),
 			),
 			cases(dir, scale, "Scenarios: one group, 3 members with a process each, synced",
-				describe("ordered-0s", "writes of one goroutine, in order", measure.Throughput, all, ordered(0)).inTurns(),
-				describe("ordered-40ms", "the same with round trips of 40 ms", measure.Throughput, all, ordered(far)).unlisted(),
-				describe("size-64k", "commands of 64 KiB", bandwidth, withLimit, large(64<<10, 64)).inTurns().unlisted(),
+				describe("ordered-0s", "writes of one goroutine, in order", measure.Throughput, all, ordered).inTurns(),
 				describe("size-1024k", "commands of 1 MiB", bandwidth, withLimit, large(1<<20, 16)).inTurns().andLimitAndMemory(),
 				describe("persistent-2ms", "writes of 64 clients to a database whose commits take 2 ms", measure.Throughput, all, onDisk(2*ms)).inTurns(),
 				describe("latency-40ms", "a read on a follower, with round trips of 40 ms", followerRead, all, latency(far)).
@@ -194,13 +178,4 @@ func failovers() (s []scenario) {
 		s = append(s, describe("freeze-equal", "pause when the leader falls silent", firstWrite, all, silence).rounds(9))
 	}
 	return append(s, describe("kill-equal", "pause when the leader's process is killed", longestGap, all, failover))
-}
-
-// Restarts returns a case in which a member applies a long log again.
-func Restarts(dir string) func(measure.Scale) []measure.Case {
-	return func(scale measure.Scale) []measure.Case {
-		return cases(dir, scale, "Restart: until everything is applied again", scenario{
-			Case: measure.Case{Name: "grow-log-1000k: a follower with a log of 1,000,000 writes"}, libraries: all, run: restartWithLog,
-		})
-	}
 }

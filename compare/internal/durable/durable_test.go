@@ -32,14 +32,14 @@ func TestMain(m *testing.M) {
 func TestScenariosYieldTheirHeadlines(t *testing.T) {
 	const scale = 0.001
 	dir := t.TempDir()
-	cases := slices.Concat(OneGroup(dir)(scale), Restarts(dir)(scale), Groups(dir)(scale), Overload(dir)(scale), Stacks(dir)(scale))
+	cases := slices.Concat(OneGroup(dir)(scale), Groups(dir)(scale), Overload(dir)(scale), Stacks(dir)(scale))
 	var running errgroup.Group
 	running.SetLimit(4) // more than t.Parallel allows on two cores: they mostly wait for elections
 	for name, libraries := range map[string][]string{
-		"service-2ms": all, "overload-2x": all, "freeze-equal": alone, "protobuf-1x1": all, "tail-15k": all,
-		"ordered-0s": all, "persistent-2ms": all, "latency-40ms": all, "grow-log-1000k": all, "apart-64x512": withGroups,
-		"state-1k": withLimit, "size-1024k": alone, "kill-equal": alone, "catchup-log": alone, "slow-neighbour": alone, "rest-10000": alone,
-		"stack-1x64": {ourCore, ourReplica, etcdPlain, etcdAsyncBatched}, "stack-follower": {ourCore},
+		"service-2ms": all, "overload-2x": all, "freeze-equal": alone, "protobuf-1x512": all, "tail-15k": all,
+		"ordered-0s": all, "persistent-2ms": all, "latency-40ms": all, "apart-64x512": withGroups,
+		"state-1k": all, "size-1024k": {Ours, bareLimit}, "kill-equal": alone, "catchup-log": alone, "rest-10000": alone,
+		"stack-1x64": {ourCore, ourReplica, etcdPlain, etcdAsyncBatched},
 	} {
 		if name == "freeze-equal" && !child.CanFreeze {
 			continue
@@ -72,9 +72,6 @@ func expectHeadlines(t *testing.T, c measure.Case, side measure.Side) {
 	for _, h := range c.Headlines {
 		if side.Library != Ours && strings.HasSuffix(h.Figure, withTokens) {
 			continue
-		}
-		if h.Figure == measure.Disturbed || strings.HasSuffix(h.Figure, measure.AllRounds) {
-			continue // measure.Run adds them
 		}
 		// Only Linux reports the growth, and hashicorp/raft takes no requests on a follower.
 		if h.Figure != leaderGrowth && (side.Library != Hashicorp || !strings.HasSuffix(h.Figure, "on a follower")) {
@@ -130,7 +127,7 @@ func (n stalledNode) write(context.Context, int, []byte) error {
 func TestStallDelaysAllCallsThatAreDue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &member{node: stalledNode{until: time.Now().Add(100 * ms)}, cfg: Config{Groups: 1}}
-		o, err := Load{Member: 1, Rate: 1000, For: time.Second}.run([members + 1]*member{1: m})
+		o, err := Load{Member: 1, Rate: 1000, For: time.Second}.run(m)
 		require.NoError(t, err)
 		assert.Equal(t, []time.Duration{0, 90 * ms, 99 * ms}, []time.Duration{o.P50, o.P99, o.P999})
 	})

@@ -4,13 +4,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/raft/raft/compare/internal/load"
 	"github.com/raft/raft/compare/internal/measure"
 )
 
 // The names of figures.
 const (
-	slowdown   = "p99 over that without the slow read"
 	idleTime   = "processor time a second, all hosts"
 	idleMemory = "memory of a member"
 	allLed     = "until all groups have a leader again"
@@ -31,7 +29,6 @@ func Groups(dir string) func(measure.Scale) []measure.Case {
 		busy, idle := max(members, scale.Of(4096)), max(members, scale.Of(10_000))
 		return cases(dir, scale, "Groups: 3 hosts on loopback, writes of 256 B, synced",
 			describe("apart-64x512", "writes to 64 groups, 512 clients", measure.Throughput, withGroups, apart(Config{Groups: 64}, 512)),
-			describe("slow-neighbour", "p99 of writes while another group has reads of 30 ms", load.P99, withGroups, slowNeighbour).unlisted(),
 			describe("apart-4096x512", "writes to 4,096 groups, 512 clients", measure.Throughput, alone, apart(Config{Groups: busy}, 512)).
 				and(processorTime, "processor time of a write, all hosts"),
 			describe("rest-10000", "memory of a member in 10,000 idle groups", idleMemory, alone, resting(idle)).
@@ -40,27 +37,6 @@ func Groups(dir string) func(measure.Scale) []measure.Case {
 				and(allServed, "it restarts: until it serves all groups"),
 		)
 	}
-}
-
-// slowNeighbour measures 2,000 writes a second to seven groups, while a read of 30 ms visits an
-// eighth group every 250 ms. The hosts share a process, so that the clients reach every leader.
-func slowNeighbour(c *cluster) {
-	c.start(setup{Config: Config{Groups: 8}, oneProcess: true})
-	c.load(c.leader, Load{Clients: 8, For: 300 * ms, ToLeaders: true, Attempt: time.Second})
-	d := c.scaled(2 * time.Second)
-	beside := func(neighbour func()) (o Outcome) {
-		together(neighbour,
-			func() { o = c.load(c.leader, Load{Rate: 2000, First: 2, ToLeaders: true, For: d}) },
-			func() { c.load(c.leader, Load{Rate: 1000, Last: 1, ToLeaders: true, For: d}) })
-		return o
-	}
-	without := beside(func() {})
-	with := beside(func() {
-		c.load(c.leader, Load{Clients: 1, Last: 1, ToLeaders: true, Reads: 1, ReadTime: 30 * ms, Pause: 220 * ms, For: d})
-	})
-	c.reportLatency("", with)
-	c.reportLatency("without the slow read, ", without)
-	c.report(slowdown, "", float64(with.P99)/float64(without.P99))
 }
 
 // resting writes to each group once, and measures the cost of the idle groups. Then it kills a host,

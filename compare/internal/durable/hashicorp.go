@@ -162,13 +162,12 @@ func (n *hashicorpNode) confirm(ctx context.Context) error {
 }
 
 // read works only on the leader, which has applied all writes that it has answered.
-func (n *hashicorpNode) read(ctx context.Context, _ int, f func()) error {
+func (n *hashicorpNode) read(ctx context.Context, _ int) error {
 	if err := n.confirm(ctx); err != nil {
 		return hashicorpError(err)
 	}
 	n.fsm.mu.RLock()
 	defer n.fsm.mu.RUnlock()
-	f()
 	return nil
 }
 
@@ -177,8 +176,6 @@ func (n *hashicorpNode) leader(int) uint64 {
 	leader, _ := strconv.ParseUint(string(id), 10, 64)
 	return leader
 }
-
-func (n *hashicorpNode) close() error { return n.raft.Shutdown().Error() }
 
 type hashicorpFSM struct {
 	mu sync.RWMutex

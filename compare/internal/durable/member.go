@@ -54,11 +54,10 @@ type node interface {
 	write(ctx context.Context, group int, command []byte) error
 	// submit begins a write to group 1. Commands take effect in the order of the calls.
 	submit(ctx context.Context, command []byte) (wait func() error)
-	// read calls f during a linearizable read.
-	read(ctx context.Context, group int, f func()) error
+	// read makes a linearizable read.
+	read(ctx context.Context, group int) error
 	// leader returns the id of the group's leader, or 0 if this member knows none.
 	leader(group int) uint64
-	close() error
 }
 
 // writesOnly completes a node whose scenarios only call write.
@@ -67,8 +66,7 @@ type writesOnly struct{}
 func (writesOnly) submit(context.Context, []byte) func() error {
 	return func() error { return errors.ErrUnsupported }
 }
-func (writesOnly) read(context.Context, int, func()) error { return errors.ErrUnsupported }
-func (writesOnly) close() error                            { return errors.ErrUnsupported }
+func (writesOnly) read(context.Context, int) error { return errors.ErrUnsupported }
 
 // errNotTaken means that a member has not accepted a request, because it has no leader or is busy.
 var errNotTaken = errors.New("not taken")
@@ -195,11 +193,8 @@ func (m *Member) Memory(id uint64, bytes *float64) error {
 	return nil
 }
 
-// Close ends a member in an orderly way.
-func (m *Member) Close(id uint64, _ *bool) error { return m.all()[id].close() }
-
 // Load runs clients.
 func (m *Member) Load(l Load, o *Outcome) (err error) {
-	*o, err = l.run(m.all())
+	*o, err = l.run(m.all()[l.Member])
 	return err
 }

@@ -82,22 +82,15 @@ func (n *ourNode[C]) submit(ctx context.Context, command []byte) func() error {
 	}
 }
 
-func (n *ourNode[C]) read(ctx context.Context, group int, f func()) error {
+func (n *ourNode[C]) read(ctx context.Context, group int) error {
 	m := n.members[group]
 	if token, keeps := ctx.Value(tokenKey{}).(*replica.Token); keeps {
-		return m.ReadAfter(ctx, *token, func(ourMachine[C]) { f(); *token = m.Seen() })
+		return m.ReadAfter(ctx, *token, func(ourMachine[C]) { *token = m.Seen() })
 	}
-	return m.Read(ctx, func(ourMachine[C]) { f() })
+	return m.Read(ctx, func(ourMachine[C]) {})
 }
 
 func (n *ourNode[C]) leader(group int) uint64 { return n.members[group].Status().Leader }
-
-func (n *ourNode[C]) close() error {
-	if n.host != nil {
-		return n.host.Close()
-	}
-	return n.members[1].Close()
-}
 
 func forBytes(s *state) ourMachine[[]byte] {
 	if s.file != nil {

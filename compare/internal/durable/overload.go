@@ -27,7 +27,7 @@ func OverloadSettings() string {
 func Overload(dir string) func(measure.Scale) []measure.Case {
 	return func(scale measure.Scale) []measure.Case {
 		var scenarios []scenario
-		for _, times := range []float64{0.5, 1, 2, 10} {
+		for _, times := range []float64{1, 2, 10} {
 			rate := int(times * capacity)
 			s := describe(fmt.Sprintf("overload-%gx", times), fmt.Sprintf("answers within 2 s at %g times the capacity of Apply", times), measure.Throughput, all, offered(rate))
 			s.Concurrency, s.Offered = rate, true

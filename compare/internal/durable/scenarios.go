@@ -39,14 +39,14 @@ const (
 func apart(cfg Config, clients int) func(*cluster) {
 	return func(c *cluster) {
 		c.start(setup{Config: cfg})
+		each(func(id uint64) {
+			c.load(id, Load{Clients: 512, For: c.scaled(time.Second), OwnGroups: true, Attempt: 5 * time.Second})
+		})
 		c.writeApart(clients)
 	}
 }
 
 func (c *cluster) writeApart(clients int) {
-	each(func(id uint64) {
-		c.load(id, Load{Clients: 512, For: c.scaled(time.Second), OwnGroups: true, Attempt: 5 * time.Second})
-	})
 	c.eachTurn(func() {
 		var o [members + 1]Outcome
 		before := c.used(1, 2, 3)
@@ -65,14 +65,12 @@ func (c *cluster) writeApart(clients int) {
 }
 
 // ordered measures one goroutine that has up to 1,024 writes under way.
-func ordered(roundTrip time.Duration) func(*cluster) {
-	return func(c *cluster) {
-		c.start(setup{roundTrip: roundTrip})
-		c.warmUp()
-		c.eachTurn(func() {
-			c.reportRate(measure.Throughput, "/s", c.load(c.leader, Load{Ordered: 1024, For: c.scaled(time.Second)}).PerSecond)
-		})
-	}
+func ordered(c *cluster) {
+	c.start(setup{})
+	c.warmUp()
+	c.eachTurn(func() {
+		c.reportRate(measure.Throughput, "/s", c.load(c.leader, Load{Ordered: 1024, For: c.scaled(time.Second)}).PerSecond)
+	})
 }
 
 // large measures commands of a size in bytes.
@@ -92,11 +90,11 @@ func large(size, clients int) func(*cluster) {
 	}
 }
 
-// withState measures commands of a size, while a snapshot of 256 MiB is due after as many bytes of commands. It measures
+// withState measures commands of a size, while a snapshot of 64 MiB is due after as many bytes of commands. It measures
 // two such intervals, once the logs have been compacted.
 func withState(size, clients int) func(*cluster) {
 	return func(c *cluster) {
-		state := c.scale.Of(256 << 20)
+		state := c.scale.Of(64 << 20)
 		interval := max(1, state/size)
 		c.start(setup{Config: Config{StateBytes: state, SnapshotAfter: interval, CommandBytes: size}})
 		c.load(c.leader, Load{Clients: clients, Size: size, Count: 3 * interval})
@@ -110,7 +108,7 @@ func withState(size, clients int) func(*cluster) {
 		c.report(leaderPeak, "MB", c.used(c.leader).Peak/1e6)
 		c.report(writtenPerByte, "", written/bytes)
 		c.report(loggedPerByte, "", (written-saved)/bytes)
-		c.figures = append(c.figures, control("snapshots of the leader", "", saved/float64(state), 0))
+		c.figures = append(c.figures, control("snapshots of the leader", saved/float64(state)))
 	}
 }
 
@@ -295,19 +293,4 @@ func catchUp(c *cluster) {
 	if knowsPeak {
 		c.report(leaderGrowth, "MB", max(0, c.used(c.leader).Peak-resident)/1e6)
 	}
-}
-
-// restartWithLog closes a follower with a long log, and measures the time until it has applied the
-// log again. The operating system still has the files in memory.
-func restartWithLog(c *cluster) {
-	c.start(setup{Config: Config{SnapshotAfter: 1e8}})
-	c.load(c.leader, Load{Clients: 1024, Count: c.scale.Of(1_000_000)})
-	c.await(c.follower, c.written.Load())
-	call[bool](c, c.follower, "Member.Close", c.follower)
-	c.kill(c.follower)
-	begun := time.Now()
-	c.restart(c.follower)
-	c.await(c.follower, c.written.Load())
-	c.reportTime("duration", time.Since(begun))
-	c.report("peak memory", "MB", c.used(c.follower).Peak/1e6)
 }

@@ -32,11 +32,9 @@ func StackSettings() string {
 func Stacks(dir string) func(measure.Scale) []measure.Case {
 	return func(scale measure.Scale) []measure.Case {
 		return cases(dir, scale, "Stacks: the core on disks and sockets, 3 members with a process each, synced",
-			stackWrites(1),
+			stackWrites(1).rounds(9),
 			stackWrites(64),
 			stackWrites(512),
-			describe("stack-follower", "128 clients with commands of 1 MiB on a follower", bandwidth,
-				[]string{ourCore, ourReplica}, burstOnFollower).unlisted(),
 		)
 	}
 }
@@ -57,17 +55,6 @@ func stackWrites(clients int) scenario {
 		s = s.against(measure.Throughput, "if etcd's caller does not batch proposals", unbatched...)
 	}
 	return s.against(measure.Throughput, "beside package `replica`", ourReplica)
-}
-
-// burstOnFollower offers a follower twice as many bytes at once as a leader accepts by default. A lost proposal fails it.
-func burstOnFollower(c *cluster) {
-	const clients, size = 128, 1 << 20
-	c.start(setup{})
-	c.warmUp()
-	o := c.load(c.follower, Load{Clients: clients, Size: size, Count: max(clients, c.scale.Of(3*clients))})
-	c.reportRate(bandwidth, "MB/s", o.PerSecond*size/1e6)
-	c.reportLatency("", o)
-	c.report("peak memory of the follower", "MB", c.used(c.follower).Peak/1e6)
 }
 
 // stackNode adapts a member of package stack.

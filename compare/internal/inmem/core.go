@@ -11,34 +11,25 @@ import (
 const compactEvery = 8192
 
 // Core measures the cost of committing proposals through RawNode, the API without goroutines.
-func Core(scale measure.Scale) (cases []measure.Case) {
-	for _, members := range []int{1, 3, 5} {
-		for _, at := range []int{1, 16, 256} {
-			for _, size := range []int{64, 1024} {
-				cases = append(cases, coreCase(scale, members, at, size))
-			}
-		}
-	}
-	return cases
+func Core(scale measure.Scale) []measure.Case {
+	return []measure.Case{coreCase(scale, 1), coreCase(scale, 256)}
 }
 
-// coreCase commits proposals of a size in bytes. The parameter at is the number of proposals in a batch.
-func coreCase(scale measure.Scale, members, at, size int) measure.Case {
+// coreCase commits proposals in batches. The parameter at is the number of proposals in a batch.
+func coreCase(scale measure.Scale, at int) measure.Case {
+	const members, size = 3, 64
 	var more []library
 	if at > 1 {
 		more = []library{{name: EtcdBatched, start: startEtcdBatched}}
 	}
-	c := measure.Case{
+	return measure.Case{
 		Group: "Core: one committed proposal, the work of all members added up",
 		Name:  fmt.Sprintf("%s, %d at a time, %d B", measure.Count(members, "member", "members"), at, size),
 		Sides: sides(options{members: members}, func(g *group) (measure.Sample, error) {
 			return commit(g, scale.Batches(131_072, at), at, size)
 		}, more...),
+		Headlines: []measure.Headline{{Figure: measure.Time, Text: fmt.Sprintf("the core in memory: a proposal, %d at a time", at)}},
 	}
-	if at != 16 && members == 3 && size == 64 {
-		c.Headlines = []measure.Headline{{Figure: measure.Time, Text: fmt.Sprintf("the core in memory: a proposal, %d at a time", at)}}
-	}
-	return c
 }
 
 // commit measures n proposals, which it makes in batches. The parameter at is the number of

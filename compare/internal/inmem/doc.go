@@ -1,5 +1,5 @@
 // Package inmem measures only consensus, with this library and go.etcd.io/raft/v3. The members are
-// in one process. Messages are not encoded, except in the cases that measure only the encoding.
+// in one process. Messages are not encoded, and each member is a RawNode.
 // Each library keeps its logs in its own MemoryStorage. Times and allocations are totals for all
 // members.
 package inmem

@@ -1,16 +1,12 @@
 package inmem
 
 import (
-	"encoding/binary"
-	"errors"
 	"io"
 	"log"
 
 	etcd "go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
-
-	"github.com/raft/raft/compare/internal/measure"
 )
 
 // silent is a logger for etcd's raft that logs nothing.
@@ -21,8 +17,6 @@ type etcdMember struct {
 	results
 	group *group
 	disk  *etcd.MemoryStorage
-	// reads counts the reads. The count identifies a read: it is sent as the context of ReadIndex.
-	reads uint64
 	// If batches is set, Propose only collects the proposals, and the method handle passes them to the
 	// RawNode in one message. Without batches, each proposal is a message of its own, and causes a
 	// separate append to each follower.
@@ -37,9 +31,6 @@ func etcdConfig(id uint64, disk etcd.Storage, o options) *etcd.Config {
 	}
 	if o.electionTicks > 0 {
 		cfg.ElectionTick, cfg.HeartbeatTick = o.electionTicks, o.heartbeatTicks
-	}
-	if o.leaseReads {
-		cfg.ReadOnlyOption = etcd.ReadOnlyLeaseBased
 	}
 	return cfg
 }
@@ -65,24 +56,6 @@ func startEtcdBatched(g *group, id uint64, o options) (member, error) {
 	return m, err
 }
 
-func restartEtcd(g *group, id uint64, log history) (member, error) {
-	disk := etcd.NewMemoryStorage()
-	entries := make([]*raftpb.Entry, len(log))
-	for k, data := range measure.Payloads(len(entries), 64) {
-		entries[k] = &raftpb.Entry{Term: new(log[k]), Index: new(uint64(k + 2)), Data: data}
-	}
-	snapshot := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
-		Index: new(uint64(1)), Term: new(uint64(1)),
-		ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}, AutoLeave: new(false)},
-	}}
-	hard := &raftpb.HardState{Term: new(log[len(log)-1]), Vote: new(uint64(0)), Commit: new(uint64(prefix))}
-	if err := errors.Join(disk.ApplySnapshot(snapshot), disk.Append(entries), disk.SetHardState(hard)); err != nil {
-		return nil, err
-	}
-	node, err := etcd.NewRawNode(etcdConfig(id, disk, options{}))
-	return &etcdMember{group: g, RawNode: node, disk: disk}, err
-}
-
 func (m *etcdMember) leads() bool { return m.BasicStatus().RaftState == etcd.StateLeader }
 
 func (m *etcdMember) Propose(data []byte) error {
@@ -91,12 +64,6 @@ func (m *etcdMember) Propose(data []byte) error {
 		return nil
 	}
 	return m.RawNode.Propose(data)
-}
-
-func (m *etcdMember) read() error {
-	m.reads++
-	m.ReadIndex(binary.BigEndian.AppendUint64(nil, m.reads))
-	return nil
 }
 
 func (m *etcdMember) step(message any) error { return m.Step(message.(*raftpb.Message)) }
@@ -120,17 +87,15 @@ func (m *etcdMember) handle() error {
 		return err
 	}
 	for _, msg := range rd.Messages {
-		rejects := msg.GetReject() && msg.GetType() == raftpb.MsgAppResp
-		if err := m.group.deliver(msg.GetFrom(), msg.GetTo(), rejects, msg); err != nil {
+		if err := m.group.members[msg.GetTo()-1].step(msg); err != nil {
 			return err
 		}
 	}
 	for _, e := range rd.CommittedEntries {
-		if err := applyEtcd(m, e, m.applied.Add); err != nil {
+		if err := m.apply(e); err != nil {
 			return err
 		}
 	}
-	m.answered += len(rd.ReadStates)
 	m.Advance(rd)
 	return nil
 }
@@ -150,13 +115,10 @@ func saveEtcd(disk *etcd.MemoryStorage, rd etcd.Ready) error {
 	return nil
 }
 
-// applyEtcd applies an entry. It passes a configuration change to the node, and a command to add().
-func applyEtcd(node interface {
-	ApplyConfChange(raftpb.ConfChangeI) *raftpb.ConfState
-}, e *raftpb.Entry, add func([]byte)) error {
+func (m *etcdMember) apply(e *raftpb.Entry) error {
 	if e.GetType() == raftpb.EntryNormal {
 		if len(e.GetData()) > 0 {
-			add(e.GetData())
+			m.applied.Add(e.GetData())
 		}
 		return nil
 	}
@@ -164,6 +126,6 @@ func applyEtcd(node interface {
 	if err := proto.Unmarshal(e.GetData(), cc); err != nil {
 		return err
 	}
-	node.ApplyConfChange(cc)
+	m.ApplyConfChange(cc)
 	return nil
 }

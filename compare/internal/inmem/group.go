@@ -10,10 +10,6 @@ import (
 // group is a cluster in memory. The first member leads.
 type group struct {
 	members []member
-	// cut is the id of the member that is cut off from the others, or 0.
-	cut uint64
-	// sent counts the delivered messages, and rejected counts those that reject an append.
-	sent, rejected int
 }
 
 // member is a group member, run by one of the libraries. Its exported methods are a RawNode's.
@@ -24,8 +20,6 @@ type member interface {
 	HasReady() bool
 	handle() error
 	leads() bool
-	// read asks for the index of a linearizable read.
-	read() error
 	step(message any) error
 	// compact removes the applied entries from the log.
 	compact() error
@@ -36,8 +30,6 @@ type member interface {
 
 type results struct {
 	applied measure.Work
-	// answered is the number of reads for which the member got an index.
-	answered int
 }
 
 func (r *results) done() *results { return r }
@@ -45,7 +37,6 @@ func (r *results) done() *results { return r }
 // options are the settings of a group that differ between measurements.
 type options struct {
 	members                       int
-	leaseReads                    bool
 	electionTicks, heartbeatTicks int
 }
 
@@ -53,13 +44,11 @@ type library struct {
 	name string
 	// start starts a member of a new group.
 	start func(g *group, id uint64, o options) (member, error)
-	// restart starts a member with this log, in a group of three.
-	restart func(g *group, id uint64, log history) (member, error)
 }
 
 var libraries = []library{
-	{Ours, startOurs, restartOurs},
-	{Etcd, startEtcd, restartEtcd},
+	{Ours, startOurs},
+	{Etcd, startEtcd},
 }
 
 // open starts a group, and makes the first member the leader.
@@ -106,17 +95,6 @@ func (g *group) settle() error {
 		}
 	}
 	return nil
-}
-
-func (g *group) deliver(from, to uint64, rejects bool, message any) error {
-	if g.cut != 0 && (to == g.cut || from == g.cut) {
-		return nil
-	}
-	g.sent++
-	if rejects {
-		g.rejected++
-	}
-	return g.members[to-1].step(message)
 }
 
 func (g *group) compact() error {

@@ -17,34 +17,30 @@ func Idle(scale measure.Scale) []measure.Case {
 	quiet := options{members: 3, electionTicks: 2 * never, heartbeatTicks: never}
 	ticks := scale.Of(4_000_000)
 	rounds := scale.Of(100_000)
-	groups := scale.Of(10_000)
+	groups := scale.Of(2_000)
 	return []measure.Case{
 		{
 			Group: idleGroup, Name: "memory of one member, of " + measure.Number(groups) + " groups",
 			Sides:     sidesOf(func(lib library) (measure.Sample, error) { return lib.memory(groups) }),
-			Headlines: []measure.Headline{{Figure: memberBytes, Text: "… memory of an idle member"}},
-		},
-		{
-			Group: idleGroup, Name: "tick of a follower",
-			Sides: sides(quiet, func(g *group) (measure.Sample, error) { return tick(g, 1, ticks, false) }),
+			Headlines: []measure.Headline{{Figure: memberBytes, Text: "memory of an idle `RawNode`, without its storage"}},
 		},
 		{
 			Group: idleGroup, Name: "tick of a leader, no heartbeat due",
-			Sides:     sides(quiet, func(g *group) (measure.Sample, error) { return tick(g, 0, ticks, false) }),
+			Sides:     sides(quiet, func(g *group) (measure.Sample, error) { return tick(g, ticks, false) }),
 			Headlines: []measure.Headline{{Figure: measure.Time, Text: "… tick of a leader without a heartbeat to send"}},
 		},
 		{
 			Group: idleGroup, Name: "round of heartbeats",
-			Sides:     sides(options{members: 3}, func(g *group) (measure.Sample, error) { return tick(g, 0, rounds, true) }),
+			Sides:     sides(options{members: 3}, func(g *group) (measure.Sample, error) { return tick(g, rounds, true) }),
 			Headlines: []measure.Headline{{Figure: measure.Time, Text: "… round of heartbeats, which each tick begins by default"}},
 		},
 	}
 }
 
-// tick measures n ticks of a member. If the parameter settle is set, it also measures the messages
+// tick measures n ticks of the leader. If the parameter settle is set, it also measures the messages
 // that the ticks cause.
-func tick(g *group, member, n int, settle bool) (measure.Sample, error) {
-	m := g.members[member]
+func tick(g *group, n int, settle bool) (measure.Sample, error) {
+	m := g.members[0]
 	figures, err := measure.Cost(n, func() error {
 		for range n {
 			m.Tick()

@@ -11,13 +11,15 @@ type Case struct {
 	// Group is the name of the table that contains the case.
 	Group string
 	Name  string
+	// Product is the part of this repository that the case measures. The summary has a table for each.
+	Product string
 	// Concurrency is the number of concurrent callers. It is 0 if the case is not part of a plot.
 	Concurrency int
 	// With Offered, Concurrency is the number of calls a second instead.
 	Offered bool
 	// Sides are the compared libraries. The first one is the library of this repository.
 	Sides []Side
-	// Headlines are the rows of the case in the summary. Most cases have none.
+	// Headlines are the rows of the case in the summary.
 	Headlines []Headline
 	// ManualRounds is the least number of rounds for the manual. Run repeats the case Extra times in each round.
 	ManualRounds, Extra int
@@ -31,11 +33,6 @@ type Headline struct {
 	Figure, Text string
 	// Against names the sides of which the row shows the best. Default: all others that are no Variant.
 	Against []string
-}
-
-// Names reports whether a headline of the case is Against this library.
-func (c *Case) Names(library string) bool {
-	return slices.ContainsFunc(c.Headlines, func(h Headline) bool { return slices.Contains(h.Against, library) })
 }
 
 func (h Headline) considers(s Side) bool {
@@ -107,6 +104,4 @@ type Figure struct {
 	EachRound bool
 	// A Control describes the circumstances of a run. It has no ratio.
 	Control bool
-	// If Harmless is set, a control above it can spoil its round: see Result.dropDisturbed.
-	Harmless float64
 }

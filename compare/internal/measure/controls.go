@@ -1,51 +1,98 @@
 package measure
 
-import "slices"
-
-// Disturbed is the figure that counts the rounds which are left out. AllRounds ends the name of a figure that includes them.
-const (
-	Disturbed = "rounds left out"
-	AllRounds = ", all rounds"
+import (
+	"fmt"
+	"os"
+	"runtime"
+	"strings"
+	"time"
 )
 
-// dropDisturbed leaves out a round for all libraries if a control was high while any of them ran. High means more than
-// twice its median beside that library. So a library is not excused for stalls that it always causes itself.
-func (r *Result) dropDisturbed() {
-	disturbed, rounds := map[int]bool{}, 0
-	for _, side := range r.Sides {
-		for _, s := range side.Figures {
-			if s.harmless == 0 {
-				continue
-			}
-			rounds = len(s.Values)
-			for round, value := range s.Values {
-				if value > max(s.harmless, 2*s.Median()) {
-					disturbed[round] = true
-				}
-			}
-		}
-	}
-	if rounds == 0 {
-		return
-	}
-	if len(disturbed) == rounds {
-		clear(disturbed) // none is better than the others
-	}
-	for i := range r.Sides {
-		r.Sides[i].drop(disturbed)
-	}
-	r.Sides[0].add([]Figure{{Name: Disturbed, Value: float64(len(disturbed)), Control: true}})
+// A round of a case is disturbed if, during the run of any library, the host of a virtual server withheld more than
+// this share of the processor time. Slow syncs or late timers are no such sign, because a library can cause them.
+const harmlessSteal = 0.05
+
+// stolenTime returns the processor time that the host has withheld so far. Only Linux reports it. Tests replace it.
+var stolenTime = func() time.Duration {
+	text, _ := os.ReadFile("/proc/stat")
+	return parseSteal(string(text))
 }
 
-func (s *SideResult) drop(rounds map[int]bool) {
-	for i, all := range slices.Clone(s.Figures) {
-		s.Figures[i].Values = nil
-		for round, value := range all.Values {
-			if !rounds[round] {
-				s.Figures[i].Values = append(s.Figures[i].Values, value)
-			}
-		}
-		all.Name += AllRounds
-		s.Figures = append(s.Figures, all)
+func parseSteal(stat string) time.Duration {
+	const tick = 10 * time.Millisecond // see proc_stat(5)
+	var other, stolen time.Duration
+	_, _ = fmt.Sscanf(stat, "cpu %d %d %d %d %d %d %d %d", &other, &other, &other, &other, &other, &other, &other, &stolen)
+	return stolen * tick
+}
+
+// watchHost returns a function that reports whether the time since the call was disturbed.
+func watchHost() (disturbed func() bool) {
+	began, before := time.Now(), stolenTime()
+	return func() bool {
+		elapsed := max(time.Since(began), time.Second) // the counter is too coarse for less
+		return (stolenTime() - before).Seconds() > harmlessSteal*elapsed.Seconds()*float64(runtime.NumCPU())
 	}
+}
+
+func (r *Result) disturbedRounds() (n int) {
+	for _, disturbed := range r.disturbed {
+		if disturbed {
+			n++
+		}
+	}
+	return n
+}
+
+func (r *Result) mostlyCalm() bool { return 2*r.disturbedRounds() < len(r.disturbed) }
+
+// dropDisturbed leaves out the disturbed rounds for all libraries, if most rounds remain.
+func (r *Result) dropDisturbed() {
+	if !r.mostlyCalm() {
+		return
+	}
+	for _, side := range r.Sides {
+		for i, series := range side.Figures {
+			var calm []float64
+			for round, value := range series.Values {
+				if !r.disturbed[round] {
+					calm = append(calm, value)
+				}
+			}
+			side.Figures[i].Values = calm
+		}
+	}
+}
+
+// Incidents returns a note on the disturbed rounds, and on the runs that were repeated.
+func Incidents(results []Result) string {
+	var rounds, disturbed int
+	var dropped, kept, repeated []string
+	for _, r := range results {
+		name, _, _ := strings.Cut(r.Case.Name, ":")
+		n := r.disturbedRounds()
+		rounds += len(r.disturbed)
+		disturbed += n
+		count := fmt.Sprintf("%d of %d in `%s`", n, len(r.disturbed), name)
+		switch {
+		case n == 0:
+		case r.mostlyCalm():
+			dropped = append(dropped, count)
+		default:
+			kept = append(kept, count)
+		}
+		for _, library := range r.repeated {
+			repeated = append(repeated, fmt.Sprintf("%s in `%s`", library, name))
+		}
+	}
+	return fmt.Sprintf("Disturbed rounds: %d of %d.", disturbed, rounds) +
+		sentence("Left out", dropped) +
+		sentence("Kept, because too few would remain", kept) +
+		sentence("Runs that failed and were repeated", repeated)
+}
+
+func sentence(label string, items []string) string {
+	if len(items) == 0 {
+		return ""
+	}
+	return " " + label + ": " + strings.Join(items, "; ") + "."
 }

@@ -6,7 +6,6 @@ import (
 	"runtime"
 	"runtime/debug"
 	"strings"
-	"time"
 )
 
 // Machine describes the machine, the libraries and the settings of a measurement.
@@ -61,16 +60,6 @@ func LineOf(name, key string) string {
 		}
 	}
 	return "unknown"
-}
-
-// BusyTime returns the processor time of the whole server, including the time that the host of a virtual server
-// has withheld. Only Linux reports it.
-func BusyTime() time.Duration {
-	const tick = 10 * time.Millisecond // see proc_stat(5)
-	text, _ := os.ReadFile("/proc/stat")
-	var user, nice, system, idle, ioWait, irq, softIRQ, stolen int64
-	_, _ = fmt.Sscanf(string(text), "cpu %d %d %d %d %d %d %d %d", &user, &nice, &system, &idle, &ioWait, &irq, &softIRQ, &stolen)
-	return time.Duration(user+nice+system+irq+softIRQ+stolen) * tick
 }
 
 // String returns the note below the tables.

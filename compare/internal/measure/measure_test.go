@@ -115,6 +115,11 @@ func TestSummaryComparesWithBestOther(t *testing.T) {
 		{"a loss is bold", Time, []Side{fixed("ours", time, 10, 10), fixed("a", time, 5, 5), fixed("b", time, 30, 30)},
 			"10 | 5 | a | **0.50×**"},
 		{"a failure is named", Time, []Side{fixed("ours", time, 1, 1), fixed("a", time, 5, 5), failing}, "1 | 5 | a (c has failed) | 5×"},
+		{"ours is 0", Time, []Side{fixed("ours", time, 0, 0), fixed("a", time, 5, 5)}, "0 | 5 | a | better"},
+		{"theirs is 0", Time, []Side{fixed("ours", time, 5, 5), fixed("a", time, 0, 0)}, "5 | 0 | a | **worse**"},
+		{"both are 0", Time, []Side{fixed("ours", time, 0, 0), fixed("a", time, 0, 0)}, "0 | 0 | a | "},
+		{"one round is 0", Time, []Side{fixed("ours", time, 0, 2), fixed("a", time, 5, 5)}, "1 (0–2) | 5 | a | 5×"},
+		{"a tiny ratio", Time, []Side{fixed("ours", time, 500, 500), fixed("a", time, 1, 1)}, "500 | 1 | a | **under 0.01×**"},
 		{"alone", Time, []Side{fixed("ours", time, 1, 1)}, "1 |  |  | "},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -138,6 +143,7 @@ func TestRunRepeatsFailedRunOfOtherLibrary(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, 7.0, results[0].Sides[0].Series(Time).Median())
 	assert.Contains(t, progress.String(), "other has failed, and runs again: lost")
+	assert.Contains(t, Incidents(results), "were repeated: other in")
 }
 
 func TestRunRefusesDifferentWork(t *testing.T) {

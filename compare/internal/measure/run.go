@@ -3,6 +3,7 @@ package measure
 import (
 	"fmt"
 	"io"
+	"time"
 )
 
 // Result is the result of a Case.
@@ -13,6 +14,9 @@ type Result struct {
 	worked bool // true once the field Work is set
 	// Sides are in the same order as Case.Sides.
 	Sides []SideResult
+
+	disturbed []bool   // by round: see harmlessSteal
+	repeated  []string // the library of each run that failed and was repeated
 }
 
 // SideResult has the figures of one library.
@@ -29,8 +33,7 @@ type Series struct {
 	Name, Unit         string
 	More               bool
 	Values             []float64
-	eachRound, control bool    // as in Figure
-	harmless           float64 // likewise
+	eachRound, control bool // as in Figure
 }
 
 // Run runs all cases in several rounds, and reports the start of each case to the parameter
@@ -44,9 +47,10 @@ func Run(cases []Case, rounds int, progress io.Writer) (results []Result, comple
 	for i := range cases {
 		results[i] = Result{Case: &cases[i], Sides: make([]SideResult, len(cases[i].Sides))}
 	}
+	began := time.Now()
 	for round := range rounds {
 		for i := range results {
-			fmt.Fprintf(progress, "round %d of %d: %s\n", round+1, rounds, cases[i].Title())
+			fmt.Fprintf(progress, "round %d of %d, after %v: %s\n", round+1, rounds, time.Since(began).Round(time.Second), cases[i].Title())
 			if err := results[i].repeat(round, progress); err != nil {
 				for k := range results {
 					results[k].cut(round * (1 + cases[k].Extra))
@@ -74,6 +78,7 @@ func (r *Result) repeat(round int, progress io.Writer) error {
 
 // cut keeps the values of the given number of rounds, and removes those of all later rounds.
 func (r *Result) cut(rounds int) {
+	r.disturbed = r.disturbed[:min(rounds, len(r.disturbed))]
 	for _, side := range r.Sides {
 		for i := range side.Figures {
 			f := &side.Figures[i]
@@ -94,6 +99,7 @@ func turn(k, round, n int) int {
 
 func (r *Result) round(round int, progress io.Writer) error {
 	sides := r.Case.Sides
+	r.disturbed = append(r.disturbed, false)
 	for k := range sides {
 		i := turn(k, round, len(sides))
 		r.Sides[i].Library = sides[i].Library
@@ -101,9 +107,12 @@ func (r *Result) round(round int, progress io.Writer) error {
 		if r.Sides[i].Failure != "" {
 			continue
 		}
+		disturbed := watchHost()
 		sample, err := sides[i].runUnlessInterrupted()
 		if sides[i].excuses(err) {
 			fmt.Fprintf(progress, "%s has failed, and runs again: %v\n", sides[i].Library, err)
+			r.repeated = append(r.repeated, sides[i].Library)
+			disturbed = watchHost()
 			sample, err = sides[i].runUnlessInterrupted()
 		}
 		if sides[i].excuses(err) {
@@ -112,6 +121,9 @@ func (r *Result) round(round int, progress io.Writer) error {
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", sides[i].Library, err)
+		}
+		if disturbed() {
+			r.disturbed[round] = true
 		}
 		if !r.worked {
 			r.Work, r.worked = sample.Work, true
@@ -127,7 +139,7 @@ func (s *SideResult) add(figures []Figure) {
 	for _, f := range figures {
 		series := s.Series(f.Name)
 		if series == nil {
-			s.Figures = append(s.Figures, Series{Name: f.Name, Unit: f.Unit, More: f.More, eachRound: f.EachRound, control: f.Control, harmless: f.Harmless})
+			s.Figures = append(s.Figures, Series{Name: f.Name, Unit: f.Unit, More: f.More, eachRound: f.EachRound, control: f.Control})
 			series = &s.Figures[len(s.Figures)-1]
 		}
 		series.Values = append(series.Values, f.Value)

@@ -126,11 +126,21 @@ func spread(s *Series) string {
 // ratio.
 func times(ours, theirs *Series) string {
 	ratio := Ratio(ours, theirs)
-	if math.IsNaN(ratio) || math.IsInf(ratio, 0) {
+	if undefined(ratio) {
 		return ""
 	}
-	return number(ratio) + "×" + spread(ratios(ours, theirs))
+	if ratio < 0.01 {
+		return "under 0.01×"
+	}
+	rounds := ratios(ours, theirs)
+	if slices.ContainsFunc(rounds.Values, undefined) {
+		return number(ratio) + "×"
+	}
+	return number(ratio) + "×" + spread(rounds)
 }
+
+// undefined reports whether a side of the ratio is 0 or missing.
+func undefined(ratio float64) bool { return ratio == 0 || math.IsNaN(ratio) || math.IsInf(ratio, 0) }
 
 // PairedLegend explains the ratios of a side with OtherBuild.
 const PairedLegend = "Beside another build, each pair of turns gives a ratio: how many times better this build is. The table has their median [and quartiles]."

@@ -108,10 +108,10 @@ func (p *Proxy) forward(to, from net.Conn, w *wire) {
 	var underWay atomic.Int64
 	room := make(chan struct{}, 1)
 	go p.readPieces(from, w, queue, &underWay, room)
-	timer := newTimer()
-	defer timer.close()
+	timer := load.NewTimer()
+	defer timer.Close()
 	for next := range queue {
-		timer.sleepUntil(next.due)
+		timer.SleepUntil(next.due)
 		if _, err := to.Write(next.data); err != nil {
 			from.Close()
 		}

@@ -16,9 +16,8 @@ import (
 
 // The names of the stores in the tables.
 const (
-	Ours      = "this library"
-	OursAlone = "this library, a request each"
-	Etcd      = "etcd"
+	Ours = "this library"
+	Etcd = "etcd"
 	// EtcdBatched is etcd with clients that combine their operations.
 	EtcdBatched = "etcd, batched by its caller"
 )
@@ -52,7 +51,7 @@ type product struct {
 	start func(dir string, clients int) (cluster, error)
 }
 
-var products = []product{{Ours, startOurs}, {Etcd, startEtcd}, {EtcdBatched, startEtcdBatched}, {OursAlone, startOursAlone}}
+var products = []product{{Ours, startOurs}, {Etcd, startEtcd}, {EtcdBatched, startEtcdBatched}}
 
 // Settings describes the settings of the stores.
 func Settings() string {
@@ -61,32 +60,25 @@ func Settings() string {
 		"batched in transactions of at most %d operations", sharing, writeBuffer>>20, maxTxnOps)
 }
 
-// Requests measures writes of 256 bytes to different keys, and linearizable reads, by 1, 64 and
-// 512 clients. The members keep their files below dir.
+// Requests measures writes of 256 bytes to different keys, and linearizable reads.
+// The members keep their files below dir.
 func Requests(dir string) func(measure.Scale) []measure.Case {
 	return func(scale measure.Scale) (cases []measure.Case) {
 		for _, kind := range []struct {
-			name  string
-			run   func(c cluster, clients, requests int) (measure.Sample, error)
-			sizes [3]int
-			// headline is the number of clients in the summary.
-			headline int
+			name              string
+			run               func(c cluster, clients, requests int) (measure.Sample, error)
+			clients, requests int
 		}{
-			{"writes", writes, [3]int{500, 20_000, 20_000}, 64},
-			{"reads", reads, [3]int{5_000, 20_000, 50_000}, 512},
+			{"writes", writes, 64, 20_000},
+			{"reads", reads, 512, 50_000},
 		} {
-			for k, clients := range []int{1, 64, 512} {
-				requests := max(scale.Of(kind.sizes[k]), 8)
-				c := measure.Case{
-					Group: "Store: one request with a value of 256 B through the client protocol, 3 members with a process each, synced",
-					Name:  kind.name + ", " + measure.Count(clients, "client", "clients"), Concurrency: clients,
-				}
-				c.Sides = productSides(dir, clients, requests, kind.run)
-				if clients == kind.headline {
-					c.Headlines = []measure.Headline{{Figure: measure.Throughput, Text: "the key-value store: " + c.Name}}
-				}
-				cases = append(cases, c)
-			}
+			name := kind.name + ", " + measure.Count(kind.clients, "client", "clients")
+			cases = append(cases, measure.Case{
+				Group:     "Store: one request with a value of 256 B through the client protocol, 3 members with a process each, synced",
+				Name:      name,
+				Sides:     productSides(dir, kind.clients, max(scale.Of(kind.requests), 8), kind.run),
+				Headlines: []measure.Headline{{Figure: measure.Throughput, Text: "the key-value store: " + name}},
+			})
 		}
 		return cases
 	}
@@ -95,13 +87,9 @@ func Requests(dir string) func(measure.Scale) []measure.Case {
 // productSides returns a Side for each product, which does the work in a directory below dir.
 func productSides(dir string, clients, requests int, work func(cluster, int, int) (measure.Sample, error)) (sides []measure.Side) {
 	for _, p := range products {
-		if p.name == EtcdBatched && clients == 1 {
-			continue // a single client has nothing to combine
-		}
 		side := measure.OnDisk(p.name, dir, func(dir string) (measure.Sample, error) {
 			return p.run(dir, clients, requests, work)
 		})
-		side.Variant = p.name == OursAlone
 		sides = append(sides, side)
 	}
 	return sides

@@ -1,19 +1,22 @@
-package coldlog
+package nodes
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"io"
 	"log"
+	"sync"
 	"time"
 
 	etcd "go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 )
 
 type etcdStorage struct {
 	*etcd.MemoryStorage
-	disk *disk
+	disk disk
 }
 
 func (s etcdStorage) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
@@ -28,10 +31,14 @@ type etcdMember struct {
 	cluster *cluster
 	storage etcdStorage
 	leads   bool
+
+	mu       sync.Mutex
+	lastRead uint64
+	reads    map[uint64]chan uint64 // the waiting calls, by the number of their read
 }
 
 func (l limits) startEtcd(c *cluster, id uint64, commands [][]byte) (member, error) {
-	storage := etcdStorage{etcd.NewMemoryStorage(), newDisk(c, id)}
+	storage := etcdStorage{etcd.NewMemoryStorage(), disk{c, id}}
 	snapshot := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
 		Index: new(uint64(1)), Term: new(uint64(1)),
 		ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}, AutoLeave: new(false)},
@@ -60,9 +67,9 @@ func (l limits) startEtcd(c *cluster, id uint64, commands [][]byte) (member, err
 		PreVote:                  true,
 		CheckQuorum:              true,
 		MaxCommittedSizePerReady: 16 << 20,
-		MaxInflightMsgs:          256,
+		MaxInflightMsgs:          l.messages,
 	})
-	return &etcdMember{Node: node, id: id, cluster: c, storage: storage}, nil
+	return &etcdMember{Node: node, id: id, cluster: c, storage: storage, reads: map[uint64]chan uint64{}}, nil
 }
 
 func (m *etcdMember) propose(ctx context.Context, command []byte) error {
@@ -78,31 +85,54 @@ func (m *etcdMember) step(ctx context.Context, message any) {
 
 func (m *etcdMember) term() uint64 { return m.Status().GetTerm() }
 
-func (m *etcdMember) handleReadys(ctx context.Context) error {
-	for {
-		select {
-		case rd := <-m.Ready():
-			if err := m.handle(rd); err != nil {
-				return err
-			}
-			m.Advance()
-		case <-ctx.Done():
-			return nil
-		}
+func (m *etcdMember) readIndex(ctx context.Context) (uint64, error) {
+	answer := make(chan uint64, 1)
+	m.mu.Lock()
+	m.lastRead++
+	number := m.lastRead
+	m.reads[number] = answer
+	m.mu.Unlock()
+	if err := m.ReadIndex(ctx, binary.BigEndian.AppendUint64(nil, number)); err != nil {
+		return 0, err
 	}
+	select {
+	case index := <-answer:
+		return index, nil
+	case <-ctx.Done():
+		return 0, ctx.Err()
+	}
+}
+
+func (m *etcdMember) answer(read etcd.ReadState) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	number := binary.BigEndian.Uint64(read.RequestCtx)
+	if answer, waits := m.reads[number]; waits {
+		answer <- read.Index
+		delete(m.reads, number)
+	}
+}
+
+func (m *etcdMember) handleReadys(ctx context.Context) error {
+	return receive(ctx, m.Ready(), m.handle)
 }
 
 // handle syncs as late as it may. So a leader's followers and its client do not wait for its sync.
 func (m *etcdMember) handle(rd etcd.Ready) error {
 	if rd.SoftState != nil {
 		m.leads = rd.RaftState == etcd.StateLeader
+		if m.leads {
+			m.cluster.leader.Store(m.id)
+		}
 	}
 	if m.leads {
-		m.cluster.leader.Store(m.id)
 		m.send(rd.Messages)
 	}
 	for _, e := range rd.CommittedEntries {
 		m.cluster.apply(m.id, e.GetIndex(), e.GetData())
+	}
+	for _, read := range rd.ReadStates {
+		m.answer(read)
 	}
 	if err := m.save(rd); err != nil {
 		return err
@@ -110,12 +140,13 @@ func (m *etcdMember) handle(rd etcd.Ready) error {
 	if !m.leads {
 		m.send(rd.Messages)
 	}
+	m.Advance()
 	return nil
 }
 
 func (m *etcdMember) send(messages []*raftpb.Message) {
 	for _, msg := range messages {
-		m.cluster.send(m.id, msg.GetTo(), msg)
+		m.cluster.send(m.id, msg.GetTo(), msg, func() int { return proto.Size(msg) })
 	}
 }
 
@@ -125,7 +156,7 @@ func (m *etcdMember) save(rd etcd.Ready) error {
 		err = m.storage.SetHardState(rd.HardState)
 	}
 	if rd.MustSync {
-		time.Sleep(syncTime)
+		time.Sleep(m.cluster.syncTime)
 	}
 	return err
 }

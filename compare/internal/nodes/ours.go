@@ -1,8 +1,9 @@
-package coldlog
+package nodes
 
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"time"
 
 	"github.com/raft/raft"
@@ -11,7 +12,7 @@ import (
 
 type ourStorage struct {
 	*raft.MemoryStorage
-	disk *disk
+	disk disk
 }
 
 func (s ourStorage) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
@@ -28,7 +29,7 @@ type ourMember struct {
 }
 
 func startOurs(c *cluster, id uint64, commands [][]byte) (member, error) {
-	storage := ourStorage{raft.NewMemoryStorage(), newDisk(c, id)}
+	storage := ourStorage{raft.NewMemoryStorage(), disk{c, id}}
 	snapshot := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
 		Index: 1, Term: 1, ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}},
 	}}
@@ -45,10 +46,13 @@ func startOurs(c *cluster, id uint64, commands [][]byte) (member, error) {
 		ID:                        id,
 		Storage:                   storage,
 		Applied:                   last,
-		BackgroundFetch:           true,
+		BackgroundFetch:           c.onRead != nil,
+		MaxInflightMsgs:           ourLimits.messages,
 		MaxSizePerMsg:             ourLimits.append,
 		MaxInflightBytes:          ourLimits.window,
 		DisableProposalForwarding: true,
+		// By default, timeouts follow from the id and the log, so all these clusters would draw the same ones.
+		Rand: rand.New(rand.NewPCG(rand.Uint64(), id)),
 	})
 	return &ourMember{Node: node, id: id, cluster: c, storage: storage}, err
 }
@@ -66,24 +70,29 @@ func (m *ourMember) step(ctx context.Context, message any) {
 
 func (m *ourMember) term() uint64 { return m.Status().Term }
 
-func (m *ourMember) handleReadys(context.Context) error {
-	for rd := range m.Ready() {
-		if rd.SoftState != nil && rd.SoftState.RaftState == raft.StateLeader {
-			m.cluster.leader.Store(m.id)
-		}
-		for _, msg := range rd.Messages {
-			m.cluster.send(m.id, msg.To, msg)
-		}
-		for _, e := range rd.CommittedEntries {
-			m.cluster.apply(m.id, e.Index, e.Data)
-		}
-		if err := m.storage.Save(nil, rd.Entries, rd.HardState); err != nil {
-			return err
-		}
-		if rd.MustSync {
-			time.Sleep(syncTime)
-		}
-		m.Advance()
+func (m *ourMember) readIndex(ctx context.Context) (uint64, error) { return m.ReadIndex(ctx) }
+
+func (m *ourMember) handleReadys(ctx context.Context) error {
+	err := receive(ctx, m.Ready(), m.handle)
+	return errors.Join(err, m.Err())
+}
+
+func (m *ourMember) handle(rd raft.Ready) error {
+	if rd.SoftState != nil && rd.SoftState.RaftState == raft.StateLeader {
+		m.cluster.leader.Store(m.id)
 	}
-	return m.Err()
+	for _, msg := range rd.Messages {
+		m.cluster.send(m.id, msg.To, msg, func() int { return raftpb.MessageSize(msg) })
+	}
+	for _, e := range rd.CommittedEntries {
+		m.cluster.apply(m.id, e.Index, e.Data)
+	}
+	if err := m.storage.Save(nil, rd.Entries, rd.HardState); err != nil {
+		return err
+	}
+	if rd.MustSync {
+		time.Sleep(m.cluster.syncTime)
+	}
+	m.Advance()
+	return nil
 }

@@ -1,4 +1,4 @@
-package proxy
+package load
 
 import (
 	"os"
@@ -7,22 +7,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// timer is more exact than time.Sleep, which may be a millisecond late. Unlike nanosleep, it blocks
+// Timer is more exact than time.Sleep, which may be a millisecond late. Unlike nanosleep, it blocks
 // no thread, so a system with many connections has no disadvantage.
-type timer struct {
+type Timer struct {
 	fd   int
 	file *os.File // nil if the process has no descriptor left
 }
 
-func newTimer() timer {
+// NewTimer returns a timer for one goroutine.
+func NewTimer() Timer {
 	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
 	if err != nil {
-		return timer{}
+		return Timer{}
 	}
-	return timer{fd, os.NewFile(uintptr(fd), "timer")}
+	return Timer{fd, os.NewFile(uintptr(fd), "timer")}
 }
 
-func (t timer) sleepUntil(due time.Time) {
+// SleepUntil returns at once if due has passed.
+func (t Timer) SleepUntil(due time.Time) {
 	if d := time.Until(due); d > 0 && t.file != nil {
 		err := unix.TimerfdSettime(t.fd, 0, &unix.ItimerSpec{Value: unix.NsecToTimespec(int64(d))}, nil)
 		if err == nil {
@@ -32,4 +34,5 @@ func (t timer) sleepUntil(due time.Time) {
 	time.Sleep(time.Until(due)) // time is left only after a failure
 }
 
-func (t timer) close() { _ = t.file.Close() }
+// Close releases the timer.
+func (t Timer) Close() { _ = t.file.Close() }

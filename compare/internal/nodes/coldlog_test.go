@@ -1,4 +1,4 @@
-package coldlog
+package nodes
 
 import (
 	"testing"
@@ -6,7 +6,17 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/compare/internal/measure"
 )
+
+func valuesOf(sample measure.Sample) map[string]float64 {
+	values := map[string]float64{}
+	for _, f := range sample.Figures {
+		values[f.Name] = f.Value
+	}
+	return values
+}
 
 // In virtual time, only the sleeps of the disks count. So the figures must follow from their speed.
 func TestFiguresFollowFromTheDisk(t *testing.T) {
@@ -21,15 +31,12 @@ func TestFiguresFollowFromTheDisk(t *testing.T) {
 		etcdSame:  {window, 3 * backlog},
 		etcdSmall: {smallWindow, window / 4},
 	}
-	for _, side := range Cases(1)[1].Sides {
+	for _, side := range ColdLog(1)[1].Sides {
 		t.Run(side.Library, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				sample, err := side.Run()
 				require.NoError(t, err)
-				figures := map[string]float64{}
-				for _, f := range sample.Figures {
-					figures[f.Name] = f.Value
-				}
+				figures := valuesOf(sample)
 				t.Log(figures)
 				assert.EqualValues(t, missedEntries, sample.Work.Done)
 				assert.Equal(t, milliseconds(syncTime), figures[usualWrite])
