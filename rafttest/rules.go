@@ -92,6 +92,7 @@ const (
 	// no member ever applies the proposal.
 	BoundProposals Rule = cluster.BoundProposals
 	// Limits: message sizes, in-flight appends and queues stay within the limits set in raft.Config.
+	// A leader holds entries back from a follower only as these limits allow.
 	Limits Rule = cluster.Limits
 	// BackgroundFetches: with Setup.BackgroundFetch, a running member reads no snapshot itself, and no
 	// entries except uncommitted ones when it is elected or commits them. A failed fetch stops the

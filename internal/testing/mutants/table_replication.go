@@ -148,4 +148,25 @@ var tableReplication = []Mutant{
 		Old:      `if (pr.State == progress.Probe || pr.Match < r.log.last()) &&`,
 		New:      `if pr.Match < r.log.last() &&`,
 	},
+	{
+		Number: "433a", Name: "gathers-in-a-small-window", File: "replication.go",
+		Change:   "A leader gathers entries although only a few appends are in flight. They wait for a round trip.",
+		Expected: rules(Limits),
+		Old:      `used <= max(free, gatherAbove) ||`,
+		New:      `used <= free ||`,
+	},
+	{
+		Number: "433b", Name: "gathers-below-half-of-the-window", File: "replication.go",
+		Change:   "A leader gathers entries although half of the window is free.",
+		Expected: rules(Limits),
+		Old:      `used <= max(free, gatherAbove) ||`,
+		New:      `used <= gatherAbove ||`,
+	},
+	{
+		Number: "434", Name: "ack-of-a-learner-releases-nothing", File: "replication.go",
+		Change:   "A learner's acknowledgement does not release the entries that wait for it. They wait for a heartbeat.",
+		Expected: rules(Limits),
+		Old:      `if r.affectsQuorum(pr) || r.hasNews(pr) {`,
+		New:      `if r.affectsQuorum(pr) {`,
+	},
 }

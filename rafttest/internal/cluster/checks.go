@@ -73,6 +73,9 @@ func (c *Cluster) checkMember(m *Member) {
 	if s.Lease {
 		c.checkLease(m, &s)
 	}
+	if c.timed && s.RaftState == raft.StateLeader {
+		c.checkUnsent(m, &s)
+	}
 	if s == *was {
 		return
 	}

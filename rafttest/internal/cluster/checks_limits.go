@@ -1,7 +1,10 @@
 package cluster
 
 import (
+	"slices"
+
 	"github.com/raft/raft"
+	"github.com/raft/raft/progress"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/marks"
 )
@@ -129,6 +132,50 @@ func (c *Cluster) checkWindow(m *Member, msg *raftpb.Message) {
 	if len(w.sent) > 1 && nowFull {
 		c.Mark(marks.WindowFull)
 	}
+}
+
+const (
+	// promptAppends is the number of appends in flight up to which a leader gathers no entries.
+	promptAppends = 16
+	// promptEntries is the number of entries in flight that every value of MaxInflightBytes allows.
+	promptEntries = 1024
+)
+
+// checkUnsent checks that a leader holds entries back only if the follower's window is full, or more
+// than half full. It runs after each action. So an acknowledgement that frees enough of the window
+// must release the entries, without the help of a tick or a heartbeat.
+func (c *Cluster) checkUnsent(m *Member, s *raft.BasicStatus) {
+	limits := c.Setup
+	for id := range m.timing.windows {
+		w := &m.timing.windows[id]
+		if w.term != s.Term || w.last == 0 || w.last >= s.LastIndex {
+			continue
+		}
+		c.Mark(marks.UnsentEntriesChecked)
+		n := len(w.sent)
+		full := n >= limits.MaxInflightMsgs || w.bytes >= limits.MaxInflightBytes
+		switch {
+		case full || !m.canContinue(uint64(id), w):
+		case n > max(limits.MaxInflightMsgs/2, promptAppends):
+			c.Mark(marks.EntriesGathered)
+		default:
+			c.broken(Limits, m, "it holds the entries after index %d back from %d, with only %d appends in flight; MaxInflightMsgs is %d",
+				w.last, id, n, limits.MaxInflightMsgs)
+		}
+	}
+}
+
+// canContinue reports whether the leader m could send a follower the entries that come after its window w.
+func (m *Member) canContinue(id uint64, w *window) bool {
+	pr, found := m.progressOf(id)
+	if !found || pr.State != progress.Replicate {
+		return false
+	}
+	// The windows may differ, for example if the leader has ignored an answer without an epoch.
+	sameWindow := pr.Epoch == w.epoch && pr.Next == w.last+1 && pr.Inflight == len(w.sent)
+	compacted := pr.Next <= m.Disk.Start.Index
+	fetching := slices.ContainsFunc(m.Fetches, func(f OpenFetch) bool { return f.For == id })
+	return sameWindow && !compacted && !fetching && pr.Next-pr.Match <= promptEntries
 }
 
 // noteAppendAnswer is called just before the leader m handles msg, a MsgAppResp. It updates the

@@ -111,6 +111,8 @@ var (
 	BoundProposalLost               = situation("a bound proposal was known to be lost")
 	LeasePromisesChecked            = situation("promises behind a lease were checked")
 	WindowFull                      = situation("a window of appends was full")
+	EntriesGathered                 = situation("entries waited to share an append")
+	UnsentEntriesChecked            = situation("unsent entries were checked")
 	MemberCameBackEmpty             = situation("a removed member came back with an empty disk")
 	NewMembershipSeen               = situation("a member learned its new epoch", "a member heard of a new life of its own")
 	StoppedByOldMessage             = situation("an old message stopped a returned member", "a new life was stopped by word to the earlier one")

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"slices"
+
 	"github.com/raft/raft"
 	"github.com/raft/raft/rafttest/internal/cluster"
 )
@@ -36,6 +38,7 @@ func (s *simulation) clientTurn(e *event) {
 	if m == nil || s.silent || s.hostOf(m).frozen {
 		return
 	}
+	s.maybeFlood(m, uint16(e.a))
 	s.nextOp++
 	cl.op = cluster.Request{Client: uint16(e.a), Number: s.nextOp}
 	cl.asked = e.at
@@ -52,6 +55,22 @@ func (s *simulation) clientTurn(e *event) {
 		a.N = s.nextOp % 2 // every second command may take effect only in the current term
 	}
 	s.do(a)
+}
+
+// floodedWindows are the values of MaxInflightMsgs with which clients flood the leader. They are
+// large enough for a leader to gather entries, and cheap to fill.
+var floodedWindows = []int{19, 41}
+
+// maybeFlood sometimes fills most of a leader's window at once, which the clients' operations are
+// too few for. The proposals have the number 0, so state machines and the history ignore them.
+func (s *simulation) maybeFlood(m *cluster.Member, client uint16) {
+	window := s.c.Setup.MaxInflightMsgs
+	if s.calm || !slices.Contains(floodedWindows, window) || m.Status().RaftState != raft.StateLeader || !s.chance(0.03) {
+		return
+	}
+	for range window {
+		s.do(&cluster.Action{Kind: cluster.ActPropose, Member: m.ID, Data: cluster.Request{Client: client}.AppendTo(nil)})
+	}
 }
 
 // server returns the member that a client sends its request to, or nil. Half of the time, server

@@ -88,6 +88,9 @@ func drawRun(seed uint64) (*rand.Rand, *cluster.Setup, *Faults) {
 		s.LeaseDriftTicks = 1 + int(seed/28)%(s.ElectionTick/2)
 		s.HeartbeatTick = min(s.HeartbeatTick, s.ElectionTick/3) // so that heartbeats are in time even if the leader's clock is slow
 	}
+	if seed%17 == 16 && s.MaxInflightMsgs == 0 {
+		s.MaxInflightMsgs = floodedWindows[seed/17%uint64(len(floodedWindows))]
+	}
 	return r, s, f
 }
 

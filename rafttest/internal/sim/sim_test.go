@@ -110,6 +110,29 @@ func TestSlowReadsDelayFetchesOrBlockMembers(t *testing.T) {
 	}
 }
 
+func TestFloodsMakeLeadersGatherEntries(t *testing.T) {
+	for _, window := range floodedWindows {
+		t.Run(strconv.Itoa(window), func(t *testing.T) {
+			reached := marks.NewMarks()
+			r, recorded, err := Capture(Options{
+				Seed: 1, Duration: 2 * time.Second, Marks: reached,
+				Setup:  &cluster.Setup{Members: 3, MaxInflightMsgs: window},
+				Faults: &Faults{Delay: time.Millisecond},
+			})
+			require.NoError(t, err)
+			require.Nil(t, r.Violation)
+			assert.Contains(t, reached.Names(), "entries waited to share an append")
+
+			parsed, err := schedule.Parse(strings.NewReader(recorded.String()))
+			require.NoError(t, err)
+			replayed, err := parsed.Replay()
+			require.NoError(t, err)
+			require.Nil(t, replayed.Violation)
+			require.Equal(t, r.Commits, replayed.Commits)
+		})
+	}
+}
+
 func TestRunsEndWithHangingReads(t *testing.T) {
 	reached := marks.NewMarks()
 	for seed := range tier.Size[uint64](4, 40) {
