@@ -144,25 +144,6 @@ func (q *queue) fits(u usage) bool {
 	return have.length == 0 || have.length < q.maxLen && have.bytes+u.others.bytes <= q.maxBytes
 }
 
-// maxYields bounds yieldForNextAppend. The next append passes the state machine, the client and the Node,
-// which often takes more than one yield.
-const maxYields = 3
-
-// yieldForNextAppend lets other goroutines run while the queue holds only a new commit index. The same commit
-// answers a client, whose next append can then share the write. That saves the follower a wake-up.
-func (q *queue) yieldForNextAppend(yield func()) {
-	for i := 0; i < maxYields && q.holdsOnlyCommit(); i++ {
-		yield()
-	}
-}
-
-// holdsOnlyCommit is false for a permit (Message.FollowerCommit), because a client waits for each of those.
-func (q *queue) holdsOnlyCommit() bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return len(q.msgs) == 1 && q.msgs[0].NoAck && !q.msgs[0].FollowerCommit
-}
-
 // take returns the next batch, which is empty only if no message waits. spare is a slice that the
 // caller no longer needs; the queue reuses its memory. closed reports that no more messages will come.
 func (q *queue) take(spare []*raftpb.Message) (msgs []*raftpb.Message, closed bool) {

@@ -70,39 +70,3 @@ func TestQueueClosed(t *testing.T) {
 	q.setDown()
 	require.True(t, q.is(queueClosed))
 }
-
-func TestOnlyALoneCommitYieldsForTheNextAppend(t *testing.T) {
-	commit := &raftpb.Message{Type: raftpb.MsgApp, NoAck: true}
-	permit := &raftpb.Message{Type: raftpb.MsgApp, NoAck: true, FollowerCommit: true}
-	probe := &raftpb.Message{Type: raftpb.MsgApp}
-	entry := appendOf(1, 100)
-	for _, c := range []struct {
-		name          string
-		queued        []*raftpb.Message
-		appendFollows bool
-		yields        int
-	}{
-		{name: "an append follows", queued: []*raftpb.Message{commit}, appendFollows: true, yields: 1},
-		{name: "nothing follows", queued: []*raftpb.Message{commit}, yields: maxYields},
-		{name: "an append has followed", queued: []*raftpb.Message{commit, entry}},
-		{name: "an append", queued: []*raftpb.Message{entry}},
-		{name: "a permit", queued: []*raftpb.Message{permit}},
-		{name: "a probe", queued: []*raftpb.Message{probe}},
-		{name: "no message"},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			q := newQueue(10, 1<<20)
-			for _, m := range c.queued {
-				q.push(m)
-			}
-			yields := 0
-			q.yieldForNextAppend(func() {
-				yields++
-				if c.appendFollows {
-					q.push(entry)
-				}
-			})
-			require.Equal(t, c.yields, yields)
-		})
-	}
-}

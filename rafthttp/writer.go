@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"runtime"
 	"sync"
 	"time"
 
@@ -188,7 +187,6 @@ func (w *streamWriter) write(o *outgoing) error {
 		case <-o.ctx.Done():
 			return streamEnd(context.Cause(o.ctx))
 		case <-w.wake:
-			w.yieldForNextAppend(runtime.Gosched)
 		case <-ticker.C:
 			if _, err := o.Write(ping); err != nil {
 				return o.failed(err)

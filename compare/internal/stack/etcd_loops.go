@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"runtime"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -44,7 +43,7 @@ func (n *etcd) handleReady(rd raft.Ready, leads bool) error {
 	if err := n.apply(rd.CommittedEntries); err != nil {
 		return err
 	}
-	if err := n.save(cmp.Or(rd.HardState, noHardState), rd.Entries); err != nil {
+	if err := n.wal.Save(cmp.Or(rd.HardState, noHardState), rd.Entries); err != nil {
 		return err
 	}
 	if !leads {
@@ -57,14 +56,6 @@ func (n *etcd) handleReady(rd raft.Ready, leads bool) error {
 }
 
 var noHardState = &raftpb.HardState{}
-
-// save lets the transport's goroutines run before a sync, as raftlog does. With many clients, etcd gains nothing from that.
-func (n *etcd) save(hard *raftpb.HardState, entries []*raftpb.Entry) error {
-	if len(entries) == 1 {
-		runtime.Gosched()
-	}
-	return n.wal.Save(hard, entries)
-}
 
 // runAsyncLoop hands the work to a saver and an applier, as our loop does.
 func (n *etcd) runAsyncLoop() error {
@@ -105,7 +96,7 @@ func (n *etcd) saveMessages(messages []*raftpb.Message) error {
 		}
 		entries = append(entries, m.GetEntries()...)
 	}
-	if err := n.save(hard, entries); err != nil {
+	if err := n.wal.Save(hard, entries); err != nil {
 		return err
 	}
 	for _, m := range messages {
