@@ -112,6 +112,10 @@ func TestWindowReleasesTheEndOfABurst(t *testing.T) {
 		{"another write", 2, func(l *testMember) { l.proposeSingly(1) }},
 		{"an acknowledgement", 2, func(l *testMember) { l.ackAppends(2, 2) }},
 		{"an acknowledgement of a learner", 4, func(l *testMember) { l.ackAppends(2, 4) }},
+		{"a commit by the others", 4, func(l *testMember) {
+			l.ackAppends(172, 2)
+			l.ackAppends(173, 2)
+		}},
 		{"a transfer", 2, func(l *testMember) { require.NoError(l.t, l.TransferLeader(2)) }},
 		{"a heartbeat, if all acknowledgements are lost", 2, func(l *testMember) {
 			l.ticks(1)
@@ -128,4 +132,16 @@ func TestWindowReleasesTheEndOfABurst(t *testing.T) {
 			assert.Zero(t, l.unsentTo(tc.to))
 		})
 	}
+}
+
+func TestWindowDoesNotHoldBackTheCommitOfARemoval(t *testing.T) {
+	l := startLeader(t, stored{})
+	l.proposeSingly(170)
+	require.NoError(t, l.ProposeConfChange(changeOf(single(raftpb.ConfChangeRemoveNode, 3))))
+	l.handle()
+	removal := l.BasicStatus().LastIndex
+	l.proposeSingly(1)
+	require.Equal(t, 1, l.unsentTo(3))
+	l.ackAppends(removal, 2)
+	assert.True(t, slices.ContainsFunc(l.allSent, func(m *raftpb.Message) bool { return m.To == 3 && m.Commit == removal }))
 }
