@@ -139,10 +139,10 @@ func OneGroup(dir string) func(measure.Scale) []measure.Case {
 				describe("tail-15k", "p99.9 at 15,000 writes a second, with snapshots", load.P999, all, slowest).
 					and(load.P99, load.P99),
 			),
-			cases(dir, scale, "Real sizes: a state of 256 MiB, snapshots in all libraries",
-				describe("state-1k", "commands of 1 KiB, with a state of 256 MiB", bandwidth, all, withState(1<<10, 512)).
+			cases(dir, scale, "Real sizes: a state of 64 MiB, snapshots in all libraries",
+				describe("state-1k", "commands of 1 KiB, with a state of 64 MiB", bandwidth, all, withState(1<<10, 512)).
 					and(writtenPerByte, writtenPerByte).and(loggedPerByte, loggedPerByte),
-				describe("state-1024k", "commands of 1 MiB, with a state of 256 MiB", bandwidth, withLimit, withState(1<<20, 16)).
+				describe("state-1024k", "commands of 1 MiB, with a state of 64 MiB", bandwidth, withLimit, withState(1<<20, 16)).
 					and(writtenPerByte, writtenPerByte).and(loggedPerByte, loggedPerByte).andLimitAndMemory(),
 			),
 			cases(dir, scale, "Failover: 3 members with a process each, elections after 500 ms", failovers()...),

@@ -90,11 +90,11 @@ func large(size, clients int) func(*cluster) {
 	}
 }
 
-// withState measures commands of a size, while a snapshot of 256 MiB is due after as many bytes of commands. It measures
+// withState measures commands of a size, while a snapshot of 64 MiB is due after as many bytes of commands. It measures
 // two such intervals, once the logs have been compacted.
 func withState(size, clients int) func(*cluster) {
 	return func(c *cluster) {
-		state := c.scale.Of(256 << 20)
+		state := c.scale.Of(64 << 20)
 		interval := max(1, state/size)
 		c.start(setup{Config: Config{StateBytes: state, SnapshotAfter: interval, CommandBytes: size}})
 		c.load(c.leader, Load{Clients: clients, Size: size, Count: 3 * interval})
