@@ -191,7 +191,6 @@ func TestManualShowsAFullRun(t *testing.T) {
 	const remedy = "run: go -C compare run . -manual ../docs/figures.md -rounds 3"
 	p, err := readManual(filepath.Join("..", "docs", "figures.md"))
 	require.NoError(t, err)
-	skipUntilRenewed(t, p)
 	require.Contains(t, p.generated, "Medians of", remedy)
 	assert.NotContains(t, p.generated, "of the full one", remedy)
 	assert.NotContains(t, p.generated, "has failed", remedy)
@@ -202,11 +201,5 @@ func TestManualShowsAFullRun(t *testing.T) {
 				assert.Contains(t, p.generated, "| "+h.Text+" |", remedy)
 			}
 		}
-	}
-}
-
-func skipUntilRenewed(t *testing.T, p page) {
-	if !strings.Contains(p.generated, "Disturbed rounds") {
-		t.Skip("the figures are older than the cases: renew them with -manual")
 	}
 }

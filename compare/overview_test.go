@@ -36,7 +36,6 @@ func TestManualAndReadmeShowTheOverview(t *testing.T) {
 	name := filepath.Join("..", "docs", "figures.md")
 	p, err := readManual(name)
 	require.NoError(t, err)
-	skipUntilRenewed(t, p)
 	for _, topic := range topics {
 		assert.NotEmpty(t, topic.ratios(p.generated), topic.work)
 	}
