@@ -9,10 +9,11 @@
 //   - [Program] runs your real members in virtual time, under faults. It checks the contract,
 //     linearizability and recovery.
 //   - [Check] runs only your state machine, in the deterministic simulator.
+//   - [Machine] with History tests whether an upgrade of your state machine would make members differ.
 //
 // If you use package replica:
 //
-//   - [Machine] tests your state machine in simulated clusters.
+//   - [Machine] tests your state machine in simulated clusters, and against the data of its earlier releases.
 //   - [Cluster] gives the tests of your program real members, on a network and disks in memory.
 //
 // To test the protocol itself, use [Sim] for random runs, and [Explore] for an exhaustive search.

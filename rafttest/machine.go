@@ -79,6 +79,17 @@ type Machine[M replica.Machine[C, R], C, R any] struct {
 	// metrics. A name such as "hits" or "usage.hits" matches at any depth. Set it if a failure message
 	// suggests it. Results and reads are compared in any case.
 	Local []string
+
+	// History, if set, is a directory such as "testdata/history", with a file of commands and snapshots for
+	// each release of your program. Run then fails if today's code cannot use them, or if a member that
+	// replays the commands differs from one that restores a snapshot, in a result, a read or a digest. So let
+	// Read return the whole state. Run also fails if the directory has no such file. Give each test its own
+	// directory.
+	//
+	// At each release, run the test once with RAFTTEST_RECORD=name, and commit the new file. That run always
+	// fails, so that a variable which is left set hides nothing. It never replaces a file. A file may have up
+	// to 256 MiB, also after decompression. docs/program/changing.md says what this test cannot see.
+	History string
 }
 
 // MachineFailure describes a violation of a correctness property (a [Rule]) that a [Machine] test found.
@@ -166,6 +177,12 @@ func (m Machine[M, C, R]) Run(t testing.TB) {
 			t.Fatalf("rafttest: RAFTTEST_SEEDS: %v", err)
 		}
 	}
+	release := strings.TrimSpace(os.Getenv("RAFTTEST_RECORD"))
+	if m.History != "" && release != "" {
+		if err := contract.CheckRelease(m.History, release); err != nil {
+			t.Fatalf("rafttest: RAFTTEST_RECORD: %v", err)
+		}
+	}
 	if f := test.Begin(t); f != nil {
 		t.Fatal((*MachineFailure)(f))
 	}
@@ -177,6 +194,30 @@ func (m Machine[M, C, R]) Run(t testing.TB) {
 			t.Fatalf("%v%s", short, short.goTest(t.Name()))
 		}
 	}
+	if m.History != "" {
+		checkHistory(t, test.Alone, m.History, release)
+	}
+}
+
+// checkHistory replays the files in dir. If they pass and release is not "", it records that release.
+func checkHistory(t testing.TB, tester *contract.Tester, dir, release string) {
+	t.Helper()
+	found, err := tester.Replay(t, dir)
+	if err != nil {
+		t.Fatalf("rafttest: %v", err)
+	}
+	if release == "" {
+		if found == 0 {
+			t.Fatalf("rafttest: %s has no recorded release: run this test once with RAFTTEST_RECORD=name, on the code that is deployed", dir)
+		}
+		return
+	}
+	path, err := tester.Record(t, dir, release)
+	if err != nil {
+		t.Fatalf("rafttest: nothing is recorded: %v", err)
+	}
+	// The test goes on, so that it can record further state machines.
+	t.Errorf("rafttest: recorded %s: commit it, and run the test again without RAFTTEST_RECORD", path)
 }
 
 // Simulate performs one simulated run with the given seed. It returns nil if no rule was broken.

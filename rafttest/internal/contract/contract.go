@@ -7,9 +7,12 @@
 // Different results or reads prove a mistake. Different snapshots or fields do not: a snapshot may
 // follow the order of a map, and a field may be a cache. Such a difference counts only if it recurs
 // in every repetition (compare.go), and if no harmless reason explains it (lost.go).
+//
+// The history files (history.go) test the machine against the commands and snapshots of its earlier releases.
 package contract
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"math/rand/v2"
@@ -33,6 +36,7 @@ type Subject[M replica.Machine[C, R], C, R any] struct {
 type Tester struct {
 	create func(dir string) machine
 	draw   func(*rand.Rand) (command, error)
+	decode func(data []byte) (any, error)
 	apply  func(m machine, data []byte) (any, error)
 	// applyValue applies a command that was not encoded.
 	applyValue func(m machine, value any) any
@@ -80,6 +84,7 @@ func (s Subject[M, C, R]) Tester(dir string) (*Tester, error) {
 		return command{value: c, data: data}, err
 	}
 	t.applyValue = func(m machine, value any) any { return m.(M).Apply(value.(C)) }
+	t.decode = func(data []byte) (any, error) { return commands.Decode(bytes.Clone(data), true) }
 	t.apply = func(m machine, data []byte) (any, error) {
 		c, err := commands.Decode(data, true)
 		if err != nil {

@@ -125,7 +125,9 @@ func (f *finding) violation(s script) *Mistake {
 }
 
 func show(v any) string {
-	switch v.(type) {
+	switch v := v.(type) {
+	case verbatim:
+		return shorten(string(v))
 	case string, []byte:
 		return shorten(fmt.Sprintf("%q", v))
 	}

@@ -185,7 +185,16 @@ func quietly[X any](f func(*shop[X], order)) hooks[X] {
 func begin[M replica.Machine[C, R], C, R any](t *testing.T, s Subject[M, C, R]) *Mistake {
 	tester, err := s.Tester(t.TempDir())
 	require.NoError(t, err)
-	return tester.Begin(t)
+	return orRecord(t, tester, tester.Begin(t))
+}
+
+// orRecord returns v. If that is nil, the machine must also pass against its own recording.
+func orRecord(t *testing.T, tester *Tester, v *Mistake) *Mistake {
+	if v == nil {
+		_, err := tester.Record(t, t.TempDir(), "v1")
+		assert.NoError(t, err)
+	}
+	return v
 }
 
 func assertCause(t *testing.T, v *Mistake, want cause, says string) {

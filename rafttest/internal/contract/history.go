@@ -1,0 +1,172 @@
+package contract
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const (
+	// A file has historyRuns runs. Each ends after historyLength commands, or once it has historyBytes.
+	historyRuns   = 4
+	historyLength = 50
+	historyBytes  = 256 << 10
+	historySuffix = ".history"
+)
+
+var releaseName = regexp.MustCompile(`^[\pL\pN][\pL\pN._+-]{0,59}$`)
+
+// CheckRelease returns an error unless Record can add a file for that release to dir.
+func CheckRelease(dir, release string) error {
+	if !releaseName.MatchString(release) || !filepath.IsLocal(release+historySuffix) {
+		return fmt.Errorf(`%q cannot name a file: use up to 60 letters, digits and "._+-", and begin with a letter or digit, as in v1.4`, release)
+	}
+	path := filepath.Join(dir, release+historySuffix)
+	if _, err := os.Lstat(path); err == nil {
+		return fmt.Errorf("%s exists, and is never replaced: choose the name of a new release, or unset the variable", path)
+	}
+	return nil
+}
+
+// Replay checks the machine against the history files in dir, and returns their number. Call Begin first.
+func (t *Tester) Replay(tb testing.TB, dir string) (found int, err error) {
+	tb.Helper()
+	entries, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return 0, err
+	}
+	for _, entry := range entries {
+		hidden := strings.HasPrefix(entry.Name(), ".") // editors and macOS add such files
+		if hidden || !strings.HasSuffix(entry.Name(), historySuffix) {
+			continue
+		}
+		found++
+		path := filepath.Join(dir, entry.Name())
+		text, err := readHistory(path)
+		if err != nil {
+			return found, err
+		}
+		notes, err := t.replayFile(path, text)
+		if err != nil {
+			return found, err
+		}
+		for _, note := range notes {
+			tb.Logf("rafttest: %s", note)
+		}
+	}
+	return found, nil
+}
+
+func readHistory(path string) (string, error) {
+	if info, err := os.Stat(path); err == nil && info.Size() > maxHistoryBytes {
+		return "", fmt.Errorf("%s: %w", path, errHistoryTooLarge)
+	}
+	text, err := os.ReadFile(path)
+	return string(text), err
+}
+
+// Record adds the history file of a release to dir, and returns its path. Call CheckRelease and Begin first.
+func (t *Tester) Record(tb testing.TB, dir, release string) (string, error) {
+	tb.Helper()
+	runs := make([]historyRun, historyRuns)
+	seed := uint64(crc32.ChecksumIEEE([]byte(release))) // each release adds other commands
+	commands := 0
+	for i := range runs {
+		if f := guard(func() { runs[i] = t.recordRun(t.commands(seed+uint64(i), historyLength)) }); f != nil {
+			return "", errors.New(f.example)
+		}
+		commands += len(runs[i].steps) - 1
+	}
+	path := filepath.Join(dir, release+historySuffix)
+	text, err := t.formatChecked(path, runs)
+	if err != nil && t.persistent {
+		for i := range runs {
+			runs[i].files = nil
+		}
+		text, err = t.formatChecked(path, runs)
+	}
+	if err != nil {
+		return "", err
+	}
+	if t.persistent && !slices.ContainsFunc(runs, func(r historyRun) bool { return r.files != nil }) {
+		tb.Logf("rafttest: The state machine's files are not recorded, so a change of their layout will go unnoticed. "+
+			"They are not regular files, have more than %d MiB, or give another state in another directory.", maxFileBytes>>20)
+	}
+	if commands < historyRuns*historyLength {
+		tb.Logf("rafttest: Only %d of %d commands are recorded. For more, make the test's state smaller.", commands, historyRuns*historyLength)
+	}
+	return path, writeNew(path, text)
+}
+
+// formatChecked returns the text of a file, if the machine passes against it.
+func (t *Tester) formatChecked(path string, runs []historyRun) (string, error) {
+	text := formatHistory(runs)
+	if len(text) > maxHistoryBytes {
+		return "", errHistoryTooLarge
+	}
+	if _, err := t.replayFile(path, text); err != nil {
+		return "", fmt.Errorf("this release fails against its own recording: %w", err)
+	}
+	return text, nil
+}
+
+func (t *Tester) recordRun(commands []command) (run historyRun) {
+	use := func(c *instance) {
+		c.skipped = historySkipped
+		packed, unpacked := 0, 0
+		add := func(s step) {
+			s.read = summarize(c.read())
+			s.snapshot = string(c.snapshot().data)
+			run.steps = append(run.steps, s)
+			packed += len(formatLine("", s.command+s.snapshot))
+			unpacked += len(s.command) + len(s.snapshot)
+		}
+		add(step{})
+		for _, cmd := range commands {
+			add(step{command: string(cmd.data), result: summarize(c.apply(cmd))})
+			if packed > historyBytes || unpacked > maxHistoryBytes/(4*historyRuns) {
+				break
+			}
+		}
+	}
+	if !t.persistent {
+		c := t.start()
+		defer c.close()
+		use(c)
+		return run
+	}
+	var own string
+	dir := t.kill(func(c *instance) {
+		own = c.dir
+		use(c)
+		c.call(diskFails, "Sync", c.disk().Sync)
+	})
+	run.files = readFiles(dir)
+	if !t.habits.outlivesClose {
+		_ = os.RemoveAll(own) // so that files which refer to this path fail now, and not in a later test
+	}
+	return run
+}
+
+// writeNew fails if the file exists.
+func writeNew(path, text string) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(text)
+	if err = errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, os.Remove(path))
+	}
+	return nil
+}
