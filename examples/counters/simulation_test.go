@@ -15,5 +15,6 @@ func TestCounters(t *testing.T) {
 		New:     func(string) Counters { return Counters{} },
 		Command: func(r *rand.Rand) Add { return Add{Key: string(rune('a' + r.IntN(5))), By: 1 + r.IntN(9)} },
 		Read:    func(c Counters) any { return maps.Clone(c) },
+		History: "testdata/history",
 	}.Run(t)
 }
