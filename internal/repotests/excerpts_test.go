@@ -55,7 +55,7 @@ func TestDocsOfCoreShowTestedCode(t *testing.T) {
 	pages, err := fs.Glob(files, "docs/core/*.md")
 	require.NoError(t, err)
 	require.NotEmpty(t, pages)
-	for _, page := range pages {
+	for _, page := range append(pages, "docs/program/changing.md") {
 		untested := untestedBlocks(t, files, page)
 		assert.Empty(t, untested, "%s: copy each Go block from a tested file that the page links", page)
 	}
