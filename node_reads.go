@@ -12,71 +12,60 @@ import (
 // then read the state machine. ReadIndex waits, and tries again after elections. If ctx is done
 // first, the error matches ctx.Err(), and says what the read was waiting for. The error matches
 // ErrReadDropped only if Config.MaxPendingReads calls are already waiting.
+//
+// Concurrent calls share one round of messages, which begins after all of them. So callers need not batch reads.
 func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
-	w := &readWaiter{done: make(chan struct{})}
-	if err := n.post(ctx, task{kind: taskRead, read: w}); err != nil {
-		return 0, err
+	if n.hasStopped() {
+		return 0, n.stopped()
+	}
+	cancelled := ctx.Done() // other reads may wait until this call leaves, so call no foreign code before that
+	read := n.inbox.joinRead(n.reads.limit)
+	if read == nil {
+		return 0, &ReadDroppedError{Reason: "too many reads are pending"}
 	}
 	select {
-	case <-w.done:
-		return w.index, w.err
-	case <-ctx.Done():
-		w.abandoned.Store(true)
+	case <-read.done:
+		n.inbox.leaveRead(read)
+		return read.index, nil
+	case <-cancelled:
+		n.inbox.leaveRead(read)
 		return 0, fmt.Errorf("raft: ReadIndex did not complete: %s: %w", n.readsWaitFor(), ctx.Err())
 	case <-n.exiting:
+		n.inbox.leaveRead(read)
 		return 0, n.stopped()
 	}
 }
 
-// nodeReads holds the waiting calls of Node.ReadIndex. Calls that arrive together share one read.
+// sharedRead serves the calls of Node.ReadIndex that arrive together: see inbox.read.
+type sharedRead struct {
+	// calls counts the calls that have not given up. It changes only under inbox.mu, as do answered and index.
+	calls    atomic.Int64
+	answered bool
+	index    uint64
+	// done is closed once answered is set.
+	done chan struct{}
+}
+
+func (read *sharedRead) abandoned() bool { return read.calls.Load() == 0 }
+
+// nodeReads holds the reads that the node's goroutine has taken from the inbox.
 type nodeReads struct {
 	limit int
-	// waiting holds calls for which no read has begun: they have just arrived, or there is no
-	// leader.
-	waiting []*readWaiter
-	// asked holds calls whose read has begun. The key is the id of the read.
-	asked map[uint64][]*readWaiter
-	count int
+	// waiting holds reads that have not begun: they have just arrived, or there is no leader.
+	waiting []*sharedRead
+	// asked holds reads that have begun. The key is their id in the RawNode.
+	asked map[uint64][]*sharedRead
 }
 
-type readWaiter struct {
-	// abandoned is set when the caller does not wait any more.
-	abandoned atomic.Bool
-	// index and err are written before done is closed.
-	index uint64
-	err   error
-	done  chan struct{}
-}
-
-func (w *readWaiter) finish(index uint64, err error) {
-	w.index, w.err = index, err
-	close(w.done)
-}
-
-func (nr *nodeReads) add(w *readWaiter) {
-	if nr.count >= nr.limit {
+func (nr *nodeReads) add(read *sharedRead) {
+	if len(nr.waiting) >= nr.limit {
 		nr.dropAbandoned()
 	}
-	if nr.count >= nr.limit {
-		w.finish(0, &ReadDroppedError{Reason: "too many reads are pending"})
-		return
-	}
-	nr.count++
-	nr.waiting = append(nr.waiting, w)
+	nr.waiting = append(nr.waiting, read)
 }
 
-// dropAbandoned removes the calls whose callers do not wait any more.
 func (nr *nodeReads) dropAbandoned() {
-	nr.waiting = nr.alive(nr.waiting)
-	for id, ws := range nr.asked {
-		nr.asked[id] = nr.alive(ws)
-	}
-}
-
-func (nr *nodeReads) alive(ws []*readWaiter) []*readWaiter {
-	alive := slices.DeleteFunc(ws, func(w *readWaiter) bool { return w.abandoned.Load() })
-	nr.count -= len(ws) - len(alive)
-	return alive
+	nr.waiting = slices.DeleteFunc(nr.waiting, (*sharedRead).abandoned)
 }
 
 // submit begins one read for all waiting calls. If there is no leader, they continue to wait.
@@ -89,16 +78,16 @@ func (nr *nodeReads) submit(rn *RawNode) {
 		return // the next tick tries again
 	}
 	if nr.asked == nil {
-		nr.asked = make(map[uint64][]*readWaiter)
+		nr.asked = make(map[uint64][]*sharedRead)
 	}
 	nr.asked[id], nr.waiting = nr.waiting, nil
 }
 
 // retry begins a read for the calls that still wait. It is called at every tick.
 func (nr *nodeReads) retry(rn *RawNode) {
-	nr.waiting = nr.alive(nr.waiting)
+	nr.dropAbandoned()
 	nr.submit(rn)
-	if nr.count == 0 {
+	if len(nr.waiting)+len(nr.asked) == 0 {
 		nr.waiting, nr.asked = nil, nil // a map never shrinks
 	}
 }
@@ -115,17 +104,16 @@ func (n *Node) readsWaitFor() string {
 
 // settle answers the calls whose reads have a result. The calls of a dropped read wait for the next
 // read.
-func (nr *nodeReads) settle(states []ReadState) {
+func (nr *nodeReads) settle(states []ReadState, in *inbox) {
 	for _, s := range states {
-		ws := nr.asked[s.ID]
+		reads := nr.asked[s.ID]
 		delete(nr.asked, s.ID)
 		if s.Err != nil {
-			nr.waiting = append(nr.waiting, ws...)
+			nr.waiting = append(nr.waiting, reads...)
 			continue
 		}
-		nr.count -= len(ws)
-		for _, w := range ws {
-			w.finish(s.Index, nil)
+		for _, read := range reads {
+			in.answerRead(read, s.Index)
 		}
 	}
 }
@@ -137,7 +125,7 @@ func (nr *nodeReads) settle(states []ReadState) {
 // Do not call it from the goroutine that calls Advance or AckApply. The error matches ctx.Err() or
 // ErrStopped.
 func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
-	if n.hasApplied(index) {
+	if n.appliedIndex.Load() >= index && !n.hasStopped() {
 		return nil
 	}
 	w := &appliedWaiter{index: index, done: make(chan struct{})}
@@ -157,16 +145,6 @@ func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
 	case <-n.exiting:
 		return n.stopped()
 	}
-}
-
-// hasApplied is a shortcut that does not wait for the node's goroutine. It returns false if that is
-// busy.
-func (n *Node) hasApplied(index uint64) bool {
-	if !n.mu.TryLock() {
-		return false
-	}
-	defer n.mu.Unlock()
-	return !n.exited && n.rn.applied() >= index
 }
 
 // appliedWaiter is a call of Node.WaitApplied.

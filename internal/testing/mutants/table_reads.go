@@ -125,7 +125,7 @@ var tableReads = []Mutant{
 		Change:   "A Node handles reads that arrived after it read the clock.",
 		Expected: rules(Linearizability),
 		Old:      `for _, t := range queued {`,
-		New:      "if len(n.inbox.filled) > 0 {\n<-n.inbox.filled\nqueued = append(queued, n.inbox.take()...)\n}\nfor _, t := range queued {",
+		New:      "if len(n.inbox.filled) > 0 {\n<-n.inbox.filled\nmore, late := n.inbox.take()\nqueued = append(queued, more...)\nif late != nil {\nn.reads.add(late)\n}\n}\nfor _, t := range queued {",
 	},
 	{
 		Number: "412c", Name: "promise-before-the-clock", File: "node_loop.go", Test: "TestNodeClockKeepsThePromiseOfAFollower",
