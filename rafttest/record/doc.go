@@ -23,8 +23,9 @@
 //
 // Replay a recording with the version of this library that made it; Result.Library names that version.
 // Newer versions can read the recording, too, but they may send other messages or draw other random
-// numbers. Replay stops at the first such difference. Trace reports the difference, and then shows the
-// effects that the following inputs have in the current version.
+// numbers. Replay stops at the first such difference, and its error names the version to use.
+// Trace reports the difference, and then shows the effects
+// that the following inputs have in the current version.
 //
 // A recording contains the proposals of clients and the contents of snapshots, so protect it
 // like the log. It grows without limit, by about as many bytes as the member receives. Begin a

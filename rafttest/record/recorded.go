@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/raft/raft"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -109,6 +110,10 @@ func (r recorded) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 
 func (r recorded) Term(i uint64) (uint64, error) {
 	rec := r.answer(recTerm, i)
+	if errors.Is(rec.err, errNotRecorded) {
+		// A later version may check more terms at its start. It skips a term that is unavailable.
+		return 0, fmt.Errorf("%w: %w", errNotRecorded, raft.ErrUnavailable)
+	}
 	return rec.number, rec.err
 }
 
