@@ -196,12 +196,16 @@ type Config struct {
 	// Raft.Process hangs. After a timeout, the connection is closed. The limit does not apply to sending a
 	// snapshot. Data is written in chunks of up to 256 KiB. Default 10 s.
 	//
+	// A connection also times out if it delivers neither a whole message nor 4,000 bytes in that time, and less
+	// than about 400 bytes a second.
+	//
 	// With the default timeouts, links down to 4 kB/s work. A peer of version 0.10 or older does not report
 	// that it reads, so the connection must accept 8 KiB within WriteTimeout. If such a peer is behind a slow
 	// link and a proxy that has large buffers or ends TLS, raise WriteTimeout.
 	WriteTimeout time.Duration
 
-	// PingInterval is the time between the pings that each side of a connection sends. Default 1 s.
+	// PingInterval is the time between the pings that each side of a connection sends. Default 1 s. A receiver
+	// pings at least four times within the sender's WriteTimeout, to report its progress.
 	PingInterval time.Duration
 
 	// IdleTimeout is how long a connection stays open if no byte arrives. If the peer runs version 0.7 or

@@ -24,7 +24,7 @@ func (t *Transport) dialAt(ctx context.Context, p *peer, base *url.URL, h hello)
 	h.checks = true
 	h.instance = p.instance
 	if h.kind != kindSnapshot {
-		h.reportInterval = max(t.cfg.WriteTimeout/4, minReportInterval)
+		h.reportInterval = max(t.cfg.WriteTimeout/reportsPerTimeout, minReportInterval)
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, t.cfg.DialTimeout, errDialTimeout)
 	defer cancel()

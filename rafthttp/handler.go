@@ -37,7 +37,7 @@ type inbound struct {
 	ctx  context.Context
 	end  context.CancelCauseFunc
 	done chan struct{}
-	// progressed is set if bytes were read, or Raft took a message, since the last ping.
+	// progressed is set if enough bytes were read, or Raft took a message, since the last ping.
 	progressed atomic.Bool
 }
 
@@ -240,7 +240,7 @@ func (t *Transport) greet(raw net.Conn, early *bufio.Reader, in *inbound) (*conn
 	if in.kind == kindSnapshot {
 		idle = t.cfg.SnapshotTimeout
 	}
-	r := progressReader{Reader: raw, progressed: &in.progressed}
+	r := newProgressReader(raw, in)
 	// The first read and write replace the deadlines that the server has set.
 	c := newConn(raw, r, t.cfg.MaxFrameSize, idle, t.cfg.WriteTimeout)
 	if _, err := c.Write(in.accepted(t.cfg.MaxFrameSize)); err != nil {

@@ -53,15 +53,31 @@ func startPings(in *inbound, c *conn, t *Transport) (stop func()) {
 	}
 }
 
-// progressReader sets progressed whenever bytes arrive.
+// A sender asks for reportsPerTimeout progress reports within its WriteTimeout.
+const reportsPerTimeout = 4
+
+// leastRate, in bytes a second, is always enough progress. A connection that crawls more slowly may be
+// replaced, because a new one is often fast.
+const leastRate = 400
+
+// progressReader sets progressed whenever another step of bytes has arrived.
 type progressReader struct {
 	io.Reader
-	progressed *atomic.Bool
+	progressed    *atomic.Bool
+	step, arrived int
 }
 
-func (r progressReader) Read(b []byte) (int, error) {
+// newProgressReader demands recordBytes within the sender's WriteTimeout, or less if that is short.
+func newProgressReader(r io.Reader, in *inbound) *progressReader {
+	writeTimeout := reportsPerTimeout * in.reportInterval.Seconds()
+	return &progressReader{Reader: r, progressed: &in.progressed, step: int(min(recordBytes, leastRate*writeTimeout))}
+}
+
+func (r *progressReader) Read(b []byte) (int, error) {
 	n, err := r.Reader.Read(b)
-	if n > 0 {
+	r.arrived += n
+	if r.arrived > 0 && r.arrived >= r.step {
+		r.arrived = 0
 		r.progressed.Store(true)
 	}
 	return n, err

@@ -109,6 +109,7 @@ var slowLinks = []slowLink{
 	{rate: 2000, buffer: 256 << 10, secure: true}, // another stream takes half of 4 kB/s
 	{rate: 100_000, buffer: 256 << 10, writeTimeout: time.Second / 2},
 	{rate: 4000, buffer: 64 << 10, writeTimeout: time.Minute},
+	{rate: 4000, buffer: 64 << 10, writeTimeout: time.Second / 2},
 }
 
 // dialerTLSLinks also work with a receiver that sends no progress reports.
@@ -236,4 +237,24 @@ func TestUpgradeOnSlowLink(t *testing.T) {
 	output, err := exec.Command("go", "test", "-v", "-vet=off", "-overlay", overlay, "-run", "^TestMixedVersions$").CombinedOutput()
 	require.NoError(t, err, "%s", output)
 	require.Contains(t, string(output), "--- PASS: TestMixedVersions")
+}
+
+// A sick connection looks like a link that is as slow. See the row "crawl" in docs/develop/settled-cases.md.
+func TestCrawlingConnectionIsClosed(t *testing.T) {
+	for _, tt := range []struct {
+		link   slowLink
+		closed bool
+	}{
+		{slowLink{rate: 200, buffer: 8 << 10}, true},
+		{slowLink{rate: 800, buffer: 8 << 10}, false},
+		{slowLink{rate: 200, buffer: 8 << 10, writeTimeout: time.Minute}, false},
+	} {
+		runVirtual(t, fmt.Sprintf("%+v", tt.link), func(t *testing.T) {
+			a, from := tt.link.connect(t, newPresent, newPresent, &fakeRaft{})
+			before := from.unreachableCount(2)
+			a.Send([]*raftpb.Message{appendOf(1, 1<<20)})
+			wait(5 * time.Minute)
+			require.Equal(t, tt.closed, from.unreachableCount(2) > before)
+		})
+	}
 }

@@ -20,6 +20,24 @@ func TestSnapshotOutlastsTermsOfOtherGroups(t *testing.T) {
 	}
 }
 
+// The groups share heartbeats without a term. The other group begins a later term during the first transfer.
+func TestSnapshotIsEndedOnlyOnceByAnotherGroup(t *testing.T) {
+	for _, from := range []uint64{1, 2} {
+		pipePair(t, func(t *testing.T, _ *pipeNet, a, b *member) {
+			for attempt := range uint64(2) {
+				a.SendSnapshot(snapshotOf(3), newEndlessBody(chunkBytes), -1)
+				wait(100 * time.Millisecond)
+				[]*member{a, b}[from-1].Send([]*raftpb.Message{
+					{Type: raftpb.MsgHeartbeat, From: from, To: 3 - from},
+					{Type: raftpb.MsgApp, From: from, To: 3 - from, Term: 6 + attempt},
+				})
+				wait(100 * time.Millisecond)
+				require.Equal(t, attempt == 1, a.peer(2).Snapshots.Sending)
+			}
+		}, withSink(&fakeSink{}), withConns(func(c net.Conn) net.Conn { return pacedConn{c} }))
+	}
+}
+
 func testOtherGroup(t *testing.T, other raftpb.MessageType, from uint64) {
 	responses := map[raftpb.MessageType]raftpb.MessageType{
 		raftpb.MsgHeartbeat: raftpb.MsgHeartbeatResp,

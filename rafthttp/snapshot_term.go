@@ -13,14 +13,12 @@ var errOldTerm = errors.New("rafthttp: a new term began during the snapshot tran
 
 // termWatch ends snapshot transfers when a message shows a later term. Raft ignores a snapshot of an
 // old term, so its transfer would only delay the next one.
+//
+// A Transport may also serve several Raft groups, whose terms say nothing about each other. So a transfer
+// is not watched if a later term was seen before it began. Another group can thus end it only once.
 type termWatch struct {
-	// count is len(transfers). It saves each message the lock while no transfer runs.
-	count atomic.Int64
-	// sent is the highest senderTerm in all calls of Send so far.
-	sent atomic.Uint64
-	// unordered is set once a term has gone on after a later one, for example because a program sends
-	// for several Raft groups. Then a later term says nothing about a transfer.
-	unordered atomic.Bool
+	// highest is the highest term that endBefore has seen. It changes only under mu.
+	highest atomic.Uint64
 
 	mu        sync.Mutex
 	transfers map[*watchedTransfer]bool
@@ -33,49 +31,30 @@ type watchedTransfer struct {
 
 // add watches a transfer, in either direction, until remove is called.
 func (w *termWatch) add(term uint64, end context.CancelCauseFunc) (remove func()) {
-	transfer := &watchedTransfer{term: term, end: end}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if term == 0 || term < w.highest.Load() {
+		return func() {}
+	}
+	transfer := &watchedTransfer{term: term, end: end}
 	w.transfers[transfer] = true
-	w.count.Add(1)
 	return func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		delete(w.transfers, transfer)
-		w.count.Add(-1)
 	}
 }
 
-// noteSent records the terms of one call of Send. It compares them only with earlier calls, because
-// terms may fall within a Ready. Only heartbeats and their responses show that a term goes on: a
-// program may delay other messages, for example while it builds a snapshot.
-func (w *termWatch) noteSent(msgs []*raftpb.Message) {
-	before := w.sent.Load()
-	highest := before
-	for _, m := range msgs {
-		if m.GetTerm() == 0 {
-			continue
-		}
-		isHeartbeat := m.Type == raftpb.MsgHeartbeat || m.Type == raftpb.MsgHeartbeatResp
-		if isHeartbeat && m.Term < before {
-			w.unordered.Store(true)
-		}
-		highest = max(highest, senderTerm(m))
-	}
-	if highest > before {
-		w.sent.CompareAndSwap(before, highest) // if a concurrent call wins, the term's next message raises it
-	}
-}
-
-// endBefore ends the transfers of earlier terms. A snapshot without a term goes on.
+// endBefore ends the watched transfers of earlier terms.
 func (w *termWatch) endBefore(term uint64) {
-	if w.count.Load() == 0 || w.unordered.Load() {
+	if term <= w.highest.Load() {
 		return
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.highest.Store(max(term, w.highest.Load()))
 	for transfer := range w.transfers {
-		if transfer.term != 0 && transfer.term < term {
+		if transfer.term < term {
 			transfer.end(errOldTerm)
 		}
 	}

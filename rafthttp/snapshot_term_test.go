@@ -43,7 +43,7 @@ func testNewTerm(t *testing.T, m *raftpb.Message, hasBody, ends bool) {
 		third := n.member(t, 3)
 		connect(t, a, third)
 		connect(t, b, third)
-		// Neither falling terms within a Ready nor a delayed append show a second group.
+		// Messages of earlier terms make no difference.
 		a.Send([]*raftpb.Message{
 			{Type: raftpb.MsgHeartbeat, From: 1, To: 3, Term: 5},
 			{Type: raftpb.MsgHeartbeat, From: 1, To: 2, Term: 4},

@@ -149,7 +149,6 @@ func (t *Transport) Send(msgs []*raftpb.Message) {
 	if t.stopped {
 		return
 	}
-	t.terms.noteSent(msgs)
 	for _, m := range msgs {
 		p, ok := t.route(m)
 		switch {
@@ -166,8 +165,8 @@ func (t *Transport) Send(msgs []*raftpb.Message) {
 // body. It returns at once. Do not change m afterwards. The receiver passes body to its
 // SnapshotSink, and then m to Raft. Raft.ReportSnapshot reports the outcome, even if nothing was
 // sent. While a transfer runs, further transfers to the same member fail. A transfer also fails
-// as soon as a message from or to this member shows that a later term has begun. That rule is off once
-// Send has seen heartbeats go on in an earlier term, as they do if it serves several Raft groups.
+// as soon as a message from or to this member shows that a later term has begun. That rule is off for a
+// transfer that begins after such a message, as it may if the Transport serves several Raft groups.
 //
 // size is the number of bytes in body, or -1 if unknown. If body has another size, the transfer
 // fails. body may be nil if m holds the whole state. Otherwise the Transport reads body and always
