@@ -14,7 +14,12 @@ import (
 // ones. They stay in the storage until the next write replaces them.
 func (l *raftLog) checkTail(cfg *Config, storedTerm uint64) error {
 	start, last := l.first-1, l.last()
-	startTerm, falls, err := l.termFalls(start, l.committed)
+	at := l.committed
+	startTerm, falls, err := l.termFalls(start, at)
+	if err == nil && !falls && at > l.first {
+		at = l.first // a forced cluster may have committed a higher term after the replaced entries
+		startTerm, falls, err = l.termFalls(start, at)
+	}
 	if err != nil {
 		return err
 	}
@@ -26,7 +31,7 @@ func (l *raftLog) checkTail(cfg *Config, storedTerm uint64) error {
 	// term, a program has made up this log, and no entry was replaced.
 	if falls && storedTerm >= startTerm {
 		return &DataLossError{Reason: fmt.Sprintf(
-			"the committed entry %d has a lower term than the snapshot at %d", l.committed, start)}
+			"the committed entry %d has a lower term than the snapshot at %d", at, start)}
 	}
 	term, falls, err := l.termFalls(l.committed, min(l.committed+1, last))
 	if err != nil || !falls {

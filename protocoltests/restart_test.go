@@ -511,4 +511,11 @@ func TestRestartRefusesACommittedTailOfALowerTerm(t *testing.T) {
 	disk.SetHardState(&raftpb.HardState{Term: 2, Commit: 9})
 	_, err = raft.NewRawNode(cfg)
 	require.NoError(t, err, "no member stores such a state: a program has made it up")
+
+	require.NoError(t, disk.Save(nil, entries(11, 4), &raftpb.HardState{Term: 4, Commit: 11}))
+	_, err = raft.NewRawNode(cfg)
+	require.ErrorIs(t, err, raft.ErrDataLoss, "a forced cluster has committed the tail")
+	require.NoError(t, disk.Save(nil, entries(9, 3, 3, 4), nil))
+	_, err = raft.NewRawNode(cfg)
+	require.NoError(t, err)
 }
