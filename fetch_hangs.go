@@ -12,10 +12,11 @@ import (
 // its fetches once in each election timeout. After maxStalledChecks, it logs an error, and hands
 // over to another voter. See docs/core/slow-reads.md, "A read that hangs".
 //
-// A slow read looks the same, and a handover wastes it. Two rules protect it:
+// A slow read looks the same, and a handover wastes it. Three rules protect it:
 //   - A member doubles its limit after each term that it gives up. So if all disks are equally
 //     slow, some leader waits long enough.
 //   - A snapshot may take any time to build. The leader gives it up only if commits wait for it.
+//   - A member that leads again when such a snapshot is ready sends it.
 
 // maxHangs limits raft.hangs, so that no shift overflows.
 const maxHangs = 20
@@ -70,7 +71,9 @@ func (r *raft) checkFetches() {
 	}
 	if w == nil || len(w.waits) == 0 {
 		r.leader.watch = nil
-		r.hangs = 0
+		if r.hangs > 0 && !r.followerMayNeedFetch() {
+			r.hangs = 0
+		}
 		return
 	}
 	hangs := false
@@ -86,6 +89,27 @@ func (r *raft) checkFetches() {
 	if hangs && w.pause == 0 && r.transfer.to() == None {
 		r.handOver(w)
 	}
+}
+
+// followerMayNeedFetch reports whether a follower is not known to have reached the entries in memory. It may
+// need the read that was too slow in the last term, even if it has not responded yet.
+func (r *raft) followerMayNeedFetch() bool {
+	return slices.ContainsFunc(r.leader.table, func(pr progress.Progress) bool {
+		return pr.State != progress.Replicate || pr.Next < r.log.offset
+	})
+}
+
+// wasOnlySlow reports whether res is a snapshot that this member gave up in an earlier term, and that the
+// follower still needs. A snapshot holds only committed entries, so it is true in any term.
+func (r *raft) wasOnlySlow(pr *progress.Progress, res FetchResult) bool {
+	f := res.Fetch
+	gaveUp := r.hangs > 0 && f.Term < r.term && f.wantsSnapshot()
+	needed := pr.State != progress.Snapshot && pr.Next == f.Lo
+	if !gaveUp || !needed {
+		return false
+	}
+	_, err := r.log.snapshotOf(res)
+	return err == nil
 }
 
 func (r *raft) logLongFetch(w fetchWait) {

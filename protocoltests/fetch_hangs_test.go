@@ -117,6 +117,48 @@ func TestFetchThatHangsEndsTheLeadership(t *testing.T) {
 	}
 }
 
+// Of four voters, 2 is dead and 4 needs a snapshot. So nothing commits until an export has ended.
+func TestFetchOfSlowSnapshotOutlastsItsTerm(t *testing.T) {
+	const export = 300
+	c := newCluster(t, 4, backgroundFetch)
+	c.elect(1)
+	c.isolate(4)
+	c.writeWhileFetching(5, allTake(0))
+	for id := uint64(1); id <= 3; id++ {
+		c.members[id].compact()
+	}
+	before := c.leader().Status()
+	c.isolate(2)
+	c.writeWhileFetching(export+hangLimit+15, func(_ uint64, f raft.Fetch) int {
+		if f.Hi == 0 {
+			return export
+		}
+		return 0
+	})
+	assert.Greater(t, c.leader().Status().Commit, before.Commit+1)
+	assert.Greater(t, c.leader().Status().Term, before.Term+1)
+}
+
+// The follower that needs the read is silent at the first checks of each new leader.
+func TestFetchLimitKeepsGrowingForALateFollower(t *testing.T) {
+	c := newCluster(t, 4, backgroundFetch)
+	c.elect(1)
+	c.isolate(4)
+	c.writeWhileFetching(5, allTake(0))
+	before := c.leader().Status()
+	heartbeats := map[uint64]int{}
+	c.heal()
+	c.cut = func(m *raftpb.Message) bool {
+		if m.To == 4 && m.Type == raftpb.MsgHeartbeat {
+			heartbeats[m.Term]++
+		}
+		return m.To == 4 && heartbeats[m.Term] < 15
+	}
+	c.writeWhileFetching(5*hangLimit+50, allTake(hangLimit+6))
+	assert.Greater(t, c.members[4].index, before.LastIndex)
+	assert.Equal(t, before.Term+3, c.leader().Status().Term, "each voter gives up once")
+}
+
 func TestFetchThatHangsForADeadFollowerKeepsTheLeader(t *testing.T) {
 	l, _ := startFetching(t, 0, nil)
 	for range 2 * hangLimit {
