@@ -24,11 +24,10 @@ type clockedNode struct {
 	sent         []*raftpb.Message
 }
 
-func startClocked(t *testing.T) *clockedNode {
+func startClocked(t *testing.T, configure ...func(*raft.Config)) *clockedNode {
 	n := &clockedNode{t: t, disk: storageOf(t, &raftpb.HardState{Term: 2, Commit: 10}, []uint64{1, 2, 3, 4, 5})}
 	n.clock.Store(1000)
-	var err error
-	n.Node, err = raft.RestartNode(&raft.Config{
+	cfg := &raft.Config{
 		ID: 1, Storage: n.disk, LeaseReads: true, DisablePreVote: true, Rand: &dice{next: []int{9}},
 		CurrentTick: func() uint64 {
 			now := n.clock.Load()
@@ -37,7 +36,12 @@ func startClocked(t *testing.T) *clockedNode {
 			}
 			return uint64(now)
 		},
-	})
+	}
+	for _, f := range configure {
+		f(cfg)
+	}
+	var err error
+	n.Node, err = raft.RestartNode(cfg)
 	require.NoError(t, err)
 	t.Cleanup(n.Stop)
 	return n

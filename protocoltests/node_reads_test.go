@@ -1,0 +1,170 @@
+package protocoltests
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/raftpb"
+)
+
+// startReader returns a follower of member 2. The test answers its reads.
+func startReader(t *testing.T, limit int) *clockedNode {
+	n := startClocked(t, func(c *raft.Config) { c.MaxPendingReads = limit })
+	n.receive(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, Term: 2})
+	return n
+}
+
+// whileBusy calls f while the node's goroutine is held up.
+func (n *clockedNode) whileBusy(f func()) {
+	resume := make(chan struct{})
+	n.afterReading.Store(new(func() { <-resume }))
+	n.Tick()
+	synctest.Wait()
+	f()
+	synctest.Wait()
+	close(resume)
+	n.settle()
+}
+
+type readResult struct {
+	index uint64
+	err   error
+}
+
+func (n *clockedNode) read(ctx context.Context) chan readResult {
+	result := make(chan readResult, 1)
+	go func() {
+		index, err := n.ReadIndex(ctx)
+		result <- readResult{index, err}
+	}()
+	synctest.Wait()
+	return result
+}
+
+// takeRounds returns the requests for reads that the node has sent since the last call.
+func (n *clockedNode) takeRounds() (rounds []*raftpb.Message) {
+	n.settle()
+	for _, m := range n.sent {
+		if m.Type == raftpb.MsgReadIndex {
+			rounds = append(rounds, m)
+		}
+	}
+	n.sent = nil
+	return rounds
+}
+
+func (n *clockedNode) answerRound(round *raftpb.Message, index uint64) {
+	n.receive(&raftpb.Message{Type: raftpb.MsgReadIndexResp, From: 2, Term: 2, Index: index, Entries: round.Entries})
+}
+
+func TestNodeReadNeitherSharesNorAwaitsAnEarlierRound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startReader(t, 0)
+		early := n.read(t.Context())
+		first := n.takeRounds()
+		late := n.read(t.Context())
+		second := n.takeRounds()
+		require.Len(t, second, 1)
+		n.answerRound(first[0], 10)
+		assert.Equal(t, readResult{index: 10}, <-early)
+		require.Empty(t, late)
+		n.answerRound(second[0], 11)
+		assert.Equal(t, readResult{index: 11}, <-late)
+	})
+}
+
+func TestNodeReadsShareARoundButNoContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startReader(t, 3)
+		ctx, cancel := context.WithCancel(t.Context())
+		var impatient, patient, third chan readResult
+		n.whileBusy(func() {
+			impatient, patient, third = n.read(ctx), n.read(t.Context()), n.read(t.Context())
+			assert.ErrorIs(t, (<-n.read(t.Context())).err, raft.ErrReadDropped, "the limit counts calls")
+		})
+		rounds := n.takeRounds()
+		require.Len(t, rounds, 1)
+		cancel()
+		assert.ErrorIs(t, (<-impatient).err, context.Canceled)
+		next := n.read(t.Context())
+		require.Empty(t, next, "a cancelled call does not count")
+		n.answerRound(rounds[0], 10)
+		assert.Equal(t, readResult{index: 10}, <-patient)
+		assert.Equal(t, readResult{index: 10}, <-third)
+		n.Stop()
+		assert.ErrorIs(t, (<-next).err, raft.ErrStopped)
+	})
+}
+
+func TestNodeReadersThatReadAgainShareTheNextRound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const readers, each = 64, 20
+		n := startReader(t, readers) // an answered call must not count
+		var left atomic.Int64
+		left.Store(readers * each)
+		n.whileBusy(func() {
+			for range readers {
+				go func() {
+					for range each {
+						_, err := n.ReadIndex(t.Context())
+						assert.NoError(t, err)
+						left.Add(-1)
+					}
+				}()
+			}
+		})
+		for left.Load() > 0 {
+			rounds := n.takeRounds()
+			require.NotEmpty(t, rounds, "a read waits, although no caller has yet to run")
+			for _, round := range rounds {
+				n.answerRound(round, 10)
+			}
+		}
+	})
+}
+
+// A sole voter gets neither messages nor ticks here, so only the callers can wake it.
+func TestNodeReadsEndAmongAnsweredAndCancelledCallers(t *testing.T) {
+	node, _ := onlyVoter(t)
+	cancelled, cancel := context.WithCancel(t.Context())
+	cancel()
+	var callers sync.WaitGroup
+	for i := range 32 {
+		callers.Go(func() {
+			for range 200 {
+				if i%2 == 0 {
+					_, _ = node.ReadIndex(cancelled)
+				} else if _, err := node.ReadIndex(t.Context()); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	callers.Wait()
+}
+
+func TestNodeSlowContextHoldsUpNoOtherRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node, _ := onlyVoter(t)
+		go func() { _, _ = node.ReadIndex(slowCaller{t.Context(), node.Done()}) }()
+		synctest.Wait()
+		_, err := node.ReadIndex(t.Context())
+		assert.NoError(t, err)
+	})
+}
+
+func TestNodeWaitAppliedNeedsNoIdleNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startReader(t, 0)
+		n.whileBusy(func() { assert.NoError(t, n.WaitApplied(t.Context(), 10)) })
+		n.Stop()
+		assert.ErrorIs(t, n.WaitApplied(t.Context(), 10), raft.ErrStopped)
+	})
+}
