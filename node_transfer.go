@@ -12,6 +12,8 @@ import (
 // gives up the transfer. So on a follower, the call waits until another member leads or ctx is
 // done. After ErrStopped, target may still become the leader.
 //
+// A voter that was just added or promoted refuses until it has applied that change. Then try again.
+//
 // Do not call it from the loop that ticks or handles Readys: it waits for messages that this loop
 // must send.
 func (n *Node) TransferLeadership(ctx context.Context, target uint64) error {
