@@ -1,6 +1,9 @@
 package raft
 
-import "github.com/raft/raft/raftpb"
+import (
+	"github.com/raft/raft/internal/corehooks"
+	"github.com/raft/raft/raftpb"
+)
 
 // These times are multiples of ElectionTick.
 const (
@@ -13,6 +16,9 @@ const (
 	stallLoggedEvery = 100
 )
 
+// vainCampaigns is the number of campaigns without a leader that causes a warning. They take 10 to 20 times ElectionTick.
+const vainCampaigns = 10
+
 // stalls holds the errors that recur on a member. They only reach the log and Status, and never
 // affect the protocol.
 type stalls struct {
@@ -23,6 +29,8 @@ type stalls struct {
 	// proposals: this member drops proposals, because it knows no leader.
 	proposals stall
 	misuse    misuse
+	// campaigns counts the campaigns after a timeout, since a leader was known.
+	campaigns int
 }
 
 // stall is an error that recurs. The numbers are ticks.
@@ -89,6 +97,31 @@ func (r *raft) campaignRefused(err error) {
 	}
 }
 
+// campaignedOnTimeout warns of a long time without a leader. It does so only once, because a process
+// may have thousands of members in this state.
+func (r *raft) campaignedOnTimeout() {
+	if r.cfg.Logger == silent || r.lead != None {
+		return
+	}
+	s := r.ensureStalls()
+	s.campaigns++
+	switch {
+	case s.campaigns < vainCampaigns:
+	case r.reportNoLeader != nil:
+		r.reportNoLeader()
+	case s.campaigns == vainCampaigns:
+		r.logger().Warn(corehooks.NoLeader, "term", r.term, "last", r.log.last(), "remedy", corehooks.NoLeaderRemedy)
+	}
+}
+
+// leaderFound ends the stalls of a member without a leader.
+func (r *raft) leaderFound() {
+	r.endCampaignStall()
+	if r.stalls != nil {
+		r.stalls.campaigns = 0
+	}
+}
+
 // endCampaignStall is called when this member campaigns, or finds a leader.
 func (r *raft) endCampaignStall() {
 	if r.stalls != nil {
@@ -143,7 +176,7 @@ func (r *raft) dropWithoutLeader() error {
 // freeStalls frees the memory of the stalls if all are over.
 func (r *raft) freeStalls() {
 	s := r.stalls
-	if s == nil || s.misuse.isNeeded(r.clock.now, r.log.applied) {
+	if s == nil || s.campaigns > 0 || s.misuse.isNeeded(r.clock.now, r.log.applied) {
 		return
 	}
 	if r.clock.now >= max(s.campaign.endsAt, s.leader.endsAt, s.rival.endsAt, s.proposals.endsAt) {

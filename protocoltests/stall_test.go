@@ -37,6 +37,22 @@ func TestStallOfVoterThatMayNotCampaign(t *testing.T) {
 	assert.Empty(t, l.Status().CannotCampaign, "a leader will send the entries")
 }
 
+func TestStallWithoutLeaderIsLoggedOnce(t *testing.T) {
+	var log errorLog
+	l := startMember(t, stored{term: 1, config: func(c *raft.Config) {
+		c.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	}})
+	for outages := range 2 {
+		l.Skip(10000)
+		l.TickN(10000)
+		l.ticks(80)
+		require.Equal(t, outages, log.count("\n"), "neither a pause nor a slow election is a long outage")
+		l.ticks(5000)
+		require.Equal(t, outages+1, log.count("wins no election"))
+		l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, Term: 1})
+	}
+}
+
 func TestStallForMissingEntriesIsReportedWhileApplying(t *testing.T) {
 	l := lagging(t, stored{})
 	for range 100 {

@@ -102,5 +102,8 @@ func NewGroup(cfg GroupConfig) (*Group, error) {
 		return nil, err
 	}
 	corehooks.Of(g.rn).FetchAppends()
+	if cfg.Many {
+		corehooks.Of(g.rn).ReportNoLeader(g.warnOfNoLeader)
+	}
 	return g, nil
 }
