@@ -85,7 +85,9 @@ var commands = []*cli.Command[*session]{
 		Summary: "take a backup, or verify one with --check",
 		Details: "The cluster keeps serving during the backup. FILE is created only once the backup is\n" +
 			"complete and verified. If FILE is -, the backup is written to standard output, or\n" +
-			"with --check, read from standard input.",
+			"with --check, read from standard input. A failed backup leaves an existing FILE as it\n" +
+			"is, but the shell's > empties a file first: redirect only to a new name.\n" +
+			"--check also shows the backup's index and cluster, to compare with \"raftctl inspect\".",
 	},
 	{
 		Name:    "restore",
@@ -94,7 +96,7 @@ var commands = []*cli.Command[*session]{
 		Run:     (*session).restore,
 		Summary: "replace the state of all members with a backup",
 		Details: "The cluster's membership does not change. A corrupt backup is rejected without\n" +
-			"changing anything. If FILE is -, the backup is read from standard input.",
+			"changing anything. If FILE is -, the backup is read from standard input. First read\n" + checklist,
 	},
 	{Name: "certs", Flags: "dir", Run: (*session).listCerts, Summary: "list the certificates and their expiry dates",
 		Details: "The exit status is 4 if a certificate has less than a third of its lifetime left,\n" +
@@ -135,8 +137,10 @@ var commands = []*cli.Command[*session]{
 		Details: "Stop all remaining members, and pass all their data directories. For a member on\n" +
 			"another server, pass a file with the output of \"inspect --json\". The directory with\n" +
 			"the newest log becomes a single-member cluster. raftctl first shows what may be lost.\n" +
+			"If the logs show two histories, it refuses: pass only the directory to keep.\n" +
 			"For a multi-group Host, list the groups that have lost their majority: --group 7,9.\n" +
-			"If applying a command crashes all members, pass its log index to --before.",
+			"If applying a command crashes all members, pass its log index to --before.\n" +
+			"A backup may be newer than all logs. Copy the directory, and first read\n" + checklist,
 	},
 	{Name: "version", Run: (*session).version, Summary: "print the version of raftctl"},
 }

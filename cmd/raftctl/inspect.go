@@ -30,6 +30,10 @@ type stored struct {
 	Unusable string `json:"unusable,omitempty"`
 	// Incomplete: the member has found that this log may lack commands that it had stored.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// Contradicted: a leader's log has contradicted this one. Either may be incomplete, so Incomplete is set too.
+	Contradicted bool `json:"contradicted,omitempty"`
+	// CommittedEntry is the entry at Log.Committed. Reports of raftctl 0.11 lack it, and Contradicted.
+	CommittedEntry *fingerprint `json:"committed_entry,omitempty"`
 	// Damage is the warning about a damaged state. The log is whole all the same.
 	Damage  string         `json:"damage,omitempty"`
 	Log     admin.Log      `json:"log"`
@@ -37,6 +41,8 @@ type stored struct {
 
 	// report is set if this comes from a file, and not from the directory itself.
 	report bool
+	// entries holds some fingerprints of a directory's log, by index.
+	entries map[uint64]*fingerprint
 }
 
 type storedMember struct {
@@ -54,6 +60,14 @@ func (l *stored) place() string {
 
 // lacksState reports whether the damage keeps the member from serving.
 func (l *stored) lacksState() bool { return phrase.Damaged.Begins(l.Damage) }
+
+// whyStopped describes an incomplete log.
+func (l *stored) whyStopped() string {
+	if l.Contradicted {
+		return "stopped after finding two histories"
+	}
+	return "stopped after detecting data loss"
+}
 
 // readLogs returns what a directory holds, or what a file with the output of inspect --json says.
 func readLogs(path string) (logs []*stored, _ error) {
@@ -103,6 +117,7 @@ func newStored(machine, path string, g replica.GroupStatus) *stored {
 			l.Damage = warning
 		} else {
 			l.Incomplete = true
+			l.Contradicted = phrase.TwoHistories.In(warning)
 		}
 	}
 	for _, m := range g.Members {
@@ -157,7 +172,7 @@ func (s *session) gather(paths []string) (all []rivals, err error) {
 		logs := slices.SortedFunc(slices.Values(byGroup[group]), compareLogs)
 		all = append(all, slices.CompactFunc(logs, areLogAndItsReport))
 	}
-	return all, err
+	return all, errors.Join(err, addFingerprints(all))
 }
 
 // areLogAndItsReport reports whether the same log was read from its directory, and from a report.
@@ -202,6 +217,9 @@ func (r rivals) best() (*stored, error) {
 	if r[0].Unusable != "" {
 		return nil, fmt.Errorf("%s cannot be recovered: %s", r[0].place(), r[0].Unusable)
 	}
+	if err := r.checkOneHistory(); err != nil {
+		return nil, err
+	}
 	if r[0].lacksState() {
 		return nil, fmt.Errorf("%s has the newest log, but cannot be recovered, because %s. Start that member, and "+
 			"follow the advice in the member's status. Alternatively, run raftctl again without that directory, which "+
@@ -236,7 +254,7 @@ func (s *session) printLogs(all []rivals) {
 				note = "best"
 			}
 			if l.Incomplete {
-				note = strings.TrimPrefix(fmt.Sprint(note, ", "), "-, ") + "stopped after detecting data loss"
+				note = strings.TrimPrefix(fmt.Sprint(note, ", "), "-, ") + l.whyStopped()
 			}
 			if l.Damage != "" {
 				notes = append(notes, l.place()+": "+l.Damage+".")

@@ -93,10 +93,10 @@ func TestRecoverNamesOnlyAbsentMembersAsMissing(t *testing.T) {
 		return &stored{ID: id, Dir: dir, Incomplete: true, Members: members}
 	}
 	for says, logs := range map[string]rivals{
-		"Only the missing members can have the lost commands: b (id 2), c (id 3).":                        {{ID: 1, Members: members}},
+		"A backup or the missing members may have the lost commands: b (id 2), c (id 3).":                 {{ID: 1, Members: members}},
 		"may have the lost commands: b (id 2), c (id 3). The commands may also be in a newer copy of d1,": {older(1, "d1")},
 		"may have the lost commands: c (id 3). The commands may also be in a newer copy of d1 or d2,":     {older(1, "d1"), older(2, "d2")},
-		"acknowledged. The lost commands can only be in a newer copy of d2 or d3,":                        {{ID: 1, Members: members}, older(2, "d2"), older(3, "d3")},
+		"The lost commands may be in a backup, or in a newer copy of d2 or d3,":                           {{ID: 1, Members: members}, older(2, "d2"), older(3, "d3")},
 	} {
 		require.Contains(t, logs.risks()[0], says)
 	}

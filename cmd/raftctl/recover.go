@@ -14,6 +14,9 @@ import (
 	"github.com/raft/raft/replica"
 )
 
+// checklist is the page on what a restore or a recovery means for clients and backups.
+const checklist = "https://github.com/raft/raft/blob/main/docs/operate/restore-checklist.md"
+
 func (s *session) recover(ctx context.Context, paths []string) error {
 	all, err := s.gather(paths)
 	if err != nil {
@@ -61,13 +64,14 @@ func (s *session) recover(ctx context.Context, paths []string) error {
 		}
 		s.Printf("%s is now the only member%s, with the id %d.\n", l.Dir, ofGroup(l, ofHost), l.ID)
 	}
+	s.Printf("Keep clients away until you have gone through %s\n", checklist)
 	if ofHost {
-		s.Printf("Start the recovered host. On the other hosts, call Host.Remove for the group, and start the group with Join. " +
+		s.Printf("Start the recovered host, and back up the group. On the other hosts, call Host.Remove for the group, and start the group with Join. " +
 			"Then add those hosts to the group.\n")
 		return elsewhere
 	}
-	s.Printf("Start the recovered member. Move the data directories of the other members aside, and start them; " +
-		"unless they use Config.Peers, give them new ids and add them to the cluster.\n")
+	s.Printf("Start the recovered member. Move the old data directories of the other members aside, and start them. " +
+		"Their Config.Peers must list the recovered member; without Peers, give them new ids and add them to the cluster.\n")
 	return elsewhere
 }
 
@@ -78,7 +82,7 @@ func (s *session) printRisks(r rivals, best *stored) (err error) {
 		s.Printf("%s has an equally up-to-date log. The lower member id wins the tie, "+
 			"so that only one member is recovered.\n", r[1].place())
 	}
-	risks := r.risks()
+	risks := append(r.risks(), best.againstBackup())
 	if s.before > 0 {
 		if risks, err = best.risksBefore(s.before); err != nil {
 			return err
@@ -153,22 +157,44 @@ func (r rivals) risks() (risks []string) {
 	}
 	// An answered command is stored by a majority. So it is in the newest log, unless the missing voters are a majority.
 	majority := voters/2 + 1
-	if len(missing) >= majority {
-		risks = append(risks, fmt.Sprintf("Commands after index %d are lost, "+
-			"even if they were acknowledged. %s", best.Log.LastIndex, r.holders(missing)))
-	} else {
-		risks = append(risks, "No acknowledged command is lost, unless a membership change was in progress: "+
-			"every majority includes one of these logs.")
+	isIncomplete := func(l *stored) bool { return l.Incomplete }
+	switch {
+	case best.Contradicted:
+		risks = append(risks, "This keeps the history of this log. "+
+			"The commands of the other history are lost, even if they were acknowledged.")
+	case len(missing) >= majority:
+		risks = append(risks, fmt.Sprintf("Commands after index %d are lost, even if they were acknowledged. "+
+			"So are any that another leader has committed after index %d. %s",
+			best.Log.LastIndex, best.Log.Committed, r.holders(missing)))
+	case slices.ContainsFunc(r, isIncomplete):
+		risks = append(risks, "Acknowledged commands may be lost, because a member has lost data, "+
+			"and may have voted before it noticed.")
+	default:
+		risks = append(risks, "raftctl cannot tell whether these directories are older copies, such as disk images. "+
+			"If they are, the commands since the copies are lost. No acknowledged command is lost if they are not, no "+
+			"member has run from such a copy, and no membership change was in progress.")
 	}
 	if voters-len(missing) >= majority {
 		risks = append(risks, fmt.Sprintf("These directories belong to %d of %d voters, which is a majority. "+
-			"If those members can run at their addresses, start them: they need no recovery.", voters-len(missing), voters))
+			"If they are older copies, go on, and do not start them. Otherwise their members need no recovery, "+
+			"if they can run at their addresses.", voters-len(missing), voters))
 	}
 	if best.Log.LastIndex > best.Log.Committed {
 		risks = append(risks, fmt.Sprintf("The commands in this log after index %d will be applied, "+
 			"even if they were never acknowledged to their callers.", best.Log.Committed))
 	}
 	return risks
+}
+
+// againstBackup says how to find out whether a backup has commands that this log lacks.
+// A backup holds only committed entries, but the entries after Log.Committed may have been replaced by another leader.
+func (l *stored) againstBackup() string {
+	text := fmt.Sprintf(`Compare this log with your newest backup: "raftctl backup --check FILE" shows its index and cluster. `+
+		"This log is of cluster %s. It includes a backup of that cluster up to index %d. ", orDash(l.Cluster), l.Log.Committed)
+	if l.Log.LastIndex > l.Log.Committed {
+		text += fmt.Sprintf("With a higher index up to %d, each may have commands that the other lacks. ", l.Log.LastIndex)
+	}
+	return text + fmt.Sprintf("A backup with an index above %d is newer: restore it after the recovery.", l.Log.LastIndex)
 }
 
 // holders says where lost commands may still be. missing are the voters without a complete log among the rivals.
@@ -186,9 +212,10 @@ func (r rivals) holders(missing []storedMember) string {
 	newer := fmt.Sprintf("a newer copy of %s, if one exists", strings.Join(incomplete, " or "))
 	switch {
 	case len(incomplete) == 0:
-		return fmt.Sprintf("Only the missing members can have the lost commands: %s.", names(absent))
+		return fmt.Sprintf("A backup or the missing members may have the lost commands: %s.", names(absent))
 	case len(absent) == 0:
-		return fmt.Sprintf("The lost commands can only be in %s.", newer)
+		return fmt.Sprintf("The lost commands may be in a backup, or in %s.", newer)
 	}
-	return fmt.Sprintf("The missing members may have the lost commands: %s. The commands may also be in %s.", names(absent), newer)
+	return fmt.Sprintf("A backup or the missing members may have the lost commands: %s. The commands may also be in %s.",
+		names(absent), newer)
 }

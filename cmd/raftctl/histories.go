@@ -1,0 +1,164 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"log/slog"
+	"path/filepath"
+
+	"github.com/raft/raft/internal/phrase"
+	"github.com/raft/raft/raftlog"
+)
+
+// The newest log holds all that the other members have committed, unless a member has run from an older copy of its
+// directory. For example, members 1 and 3 commit index 5. Member 1 goes back to a disk image, and commits another
+// index 5 with member 2, in a later term. Now member 2 has the newest log, but only member 3 has the first command.
+// This file finds such logs. Only the operator can choose between them.
+
+// fingerprint identifies the entry at a known index.
+type fingerprint struct {
+	Term uint64 `json:"term"`
+	// Sum is the checksum of the entry's data. It is nil if only the term is known, as at the start of a compacted log.
+	Sum *uint32 `json:"sum,omitempty"`
+}
+
+// differs reports whether both are known, and stand for different entries.
+func (f *fingerprint) differs(other *fingerprint) bool {
+	if f == nil || other == nil {
+		return false
+	}
+	return f.Term != other.Term || f.Sum != nil && other.Sum != nil && *f.Sum != *other.Sum
+}
+
+// addFingerprints reads the entries by which the logs of each group are compared. It opens each directory once.
+func addFingerprints(all []rivals) (err error) {
+	byDir := map[string]*raftlog.Log{}
+	defer func() {
+		for _, log := range byDir {
+			err = errors.Join(err, log.Close())
+		}
+	}()
+	for _, r := range all {
+		for _, l := range r {
+			if l.report || l.Unusable != "" {
+				continue
+			}
+			if byDir[l.Dir] == nil {
+				log, err := raftlog.Open(filepath.Join(l.Dir, "log"), raftlog.Options{
+					ReadOnly: true,
+					Logger:   slog.New(slog.DiscardHandler),
+					OnDamage: func(*raftlog.Group) {}, // such a group is unusable
+				})
+				if err != nil {
+					return fmt.Errorf("%s: %w", l.Dir, err)
+				}
+				byDir[l.Dir] = log
+			}
+			if err := l.readFingerprints(byDir[l.Dir].Group(uint64(l.Group)), r); err != nil {
+				return fmt.Errorf("%s: %w", l.Dir, err)
+			}
+		}
+	}
+	return nil
+}
+
+// readFingerprints reads the term before the first entry, and the entries at the rivals' committed and last indexes.
+func (l *stored) readFingerprints(log *raftlog.Group, r rivals) error {
+	term, err := log.Term(l.compacted())
+	if err != nil {
+		return err
+	}
+	l.entries = map[uint64]*fingerprint{l.compacted(): {Term: term}}
+	for _, rival := range r {
+		for _, index := range []uint64{rival.Log.Committed, rival.Log.LastIndex} {
+			if index <= l.compacted() || index > l.Log.LastIndex {
+				continue
+			}
+			entries, err := log.Entries(index, index+1, 0)
+			if err != nil {
+				return err
+			}
+			l.entries[index] = &fingerprint{Term: entries[0].Term, Sum: new(crc32.ChecksumIEEE(entries[0].Data))}
+		}
+	}
+	l.CommittedEntry = l.entries[l.Log.Committed]
+	return nil
+}
+
+// compacted returns the index before the first entry.
+func (l *stored) compacted() uint64 { return max(l.Log.FirstIndex, 1) - 1 }
+
+// entryAt returns the fingerprint at an index, or nil if that is unknown. A report knows at most two.
+func (l *stored) entryAt(index uint64) *fingerprint {
+	switch {
+	case index == l.Log.Committed && l.CommittedEntry != nil:
+		return l.CommittedEntry
+	case index == l.Log.LastIndex && l.report:
+		return &fingerprint{Term: l.Log.LastTerm}
+	}
+	return l.entries[index]
+}
+
+// lacksCommitted reports whether this log is known to lack an entry that the other has committed.
+func (l *stored) lacksCommitted(other *stored) bool {
+	index := other.Log.Committed
+	shared := min(index, l.Log.Committed)
+	ours, theirs := l.entryAt(index), other.entryAt(index)
+	switch {
+	case index > l.Log.LastIndex:
+		return true
+	case ours.differs(theirs) || l.entryAt(shared).differs(other.entryAt(shared)):
+		return true
+	case index < l.compacted():
+		// Terms never fall along a log, so a later entry bounds the term of a compacted one.
+		later := l.entryAt(l.compacted())
+		return later != nil && theirs != nil && theirs.Term > later.Term
+	}
+	// A report of raftctl 0.11 has only such a bound for the committed entry.
+	return ours != nil && index <= other.Log.LastIndex && ours.Term > other.Log.LastTerm
+}
+
+// continues reports whether this log is known to hold the other's last entry, and so all its entries.
+func (l *stored) continues(other *stored) bool {
+	ours := l.entryAt(other.Log.LastIndex)
+	return ours != nil && ours.Term == other.Log.LastTerm
+}
+
+const chooseHistory = "raftctl does not choose between histories: keep a copy of each directory, " +
+	"and recover with only the directory whose commands you want to keep"
+
+// checkOneHistory returns an error if the logs show two histories. The first log must be usable.
+func (r rivals) checkOneHistory() error {
+	for _, l := range r {
+		if l.Contradicted && len(r) > 1 {
+			return fmt.Errorf("%s has found that %s, and each may hold acknowledged commands. %s",
+				l.place(), phrase.TwoHistories, chooseHistory)
+		}
+	}
+	for _, l := range r[1:] {
+		if l.Unusable != "" {
+			continue
+		}
+		if err := r[0].checkCovers(l); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkCovers returns an error if an older log belongs to another history.
+func (l *stored) checkCovers(older *stored) error {
+	if l.lacksCommitted(older) {
+		return fmt.Errorf("%s: %s has the newest log, but lacks entries that %s has committed. %s",
+			phrase.TwoHistories, l.place(), older.place(), chooseHistory)
+	}
+	// A report of raftctl 0.11 has no fingerprint, and calls a contradicted log incomplete.
+	// If the newest log is a report too, the server that has its directory checks again.
+	mayBeContradicted := older.report && older.Incomplete && older.CommittedEntry == nil
+	if !mayBeContradicted || l.report || l.continues(older) {
+		return nil
+	}
+	return fmt.Errorf("%s has stopped after detecting data loss, and its report does not say whether %s: "+
+		"write the report again with this version of raftctl", older.place(), phrase.TwoHistories)
+}
