@@ -116,7 +116,7 @@ func (v *view) describe() Status {
 	if undecided {
 		s.Advice = append(s.Advice, "The members' states differ, and no majority agrees on one state, so replace no member yet. "+
 			"Check that replica.Digester gives equal states "+
-			"the same bytes. Then look for nondeterminism in the state machine's Apply, and restore a state that you trust.")
+			"the same bytes. Then look for nondeterminism in the state machine's Apply, and restore a state that you trust. "+beforeFixingApply)
 	}
 	var differing []string
 	for i, m := range s.Members {
@@ -334,9 +334,13 @@ func (v *view) remedies() advice.Remedies {
 	r.Recover = fmt.Sprintf("If the unreachable members are running, check their status: they may be operating without this member. "+
 		"If no majority can come back, because disks are permanently lost or hold older copies of the data, stop all members, and run "+
 		"“raftctl recover” on the directory with the newest log; of the reachable members, %s has it. "+
-		"The latest commands may then be lost.", v.members.name(newest.ID))
+		"The latest commands may then be lost, unless a backup has them.", v.members.name(newest.ID))
 	return r
 }
+
+// beforeFixingApply is needed because each member replays its log with the new code, from a different snapshot.
+const beforeFixingApply = "Before you deploy a changed Apply, read " +
+	"https://github.com/raft/raft/blob/main/docs/operate/backups.md#repair-a-diverged-member"
 
 // adviceOn says what to do about the State of a member, apart from its effect on the majority. The text follows
 // the member's name, or is empty. undecided is noStatePrevails.
@@ -344,7 +348,7 @@ func adviceOn(m Member, undecided bool) string {
 	switch {
 	case m.State == StateDiverged && !undecided:
 		return "has a different state from most members. Back up its data directory, find the nondeterminism in " +
-			"the state machine's Apply, and then replace the member."
+			"the state machine's Apply, and then replace the member. " + beforeFixingApply
 	case m.State == StateWaiting:
 		return "has not joined the cluster yet: " + m.Problem
 	case m.State == StateSilent && (m.Role == RoleJoining || m.Role == RoleNonVoter) && phrase.OlderCopy.In(m.Problem):
