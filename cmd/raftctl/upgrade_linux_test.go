@@ -132,10 +132,7 @@ func startUpgrade(t *testing.T, commit string, program example) *upgrade {
 	return u
 }
 
-func (u *upgrade) block(begins string) string {
-	blocks := guideBlocks()
-	return blocks[findBlock(u.t, blocks, begins)]
-}
+func (u *upgrade) block(begins string) string { return pasted(guideBlock(u.t, begins)) }
 
 // shell runs a script after the setup of the guide.
 func (u *upgrade) shell(script string) {
