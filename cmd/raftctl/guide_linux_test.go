@@ -151,6 +151,31 @@ func TestGuide(t *testing.T) {
 	s.run(s.guideScript())
 }
 
+// The recovered cluster runs on the servers 1, 4 and 5, and the operator keeps the former one.
+func TestGuideForTwoClusters(t *testing.T) {
+	tier.Long(t)
+	if _, err := exec.LookPath("curl"); err != nil {
+		ci.Missing(t, err)
+	}
+	s := newSite(t)
+	s.build("../..", "./examples/counters", "counters")
+	block := func(begins string, oldNew ...string) string {
+		return pasted(strings.NewReplacer(oldNew...).Replace(guideBlock(t, begins)))
+	}
+	hosts := func(list string) string { return block("HOSTS=", "10.0.0.1 10.0.0.2 10.0.0.3", list) }
+	s.run(block("HOSTS=") + block("go install") +
+		"crash 10.0.0.2; crash 10.0.0.3; raftctl certs issue 10.0.0.4 10.0.0.5\n" +
+		hosts("10.0.0.1 10.0.0.4 10.0.0.5") + block("ssh 10.0.0.1") + block("for host in 10.0.0.2", "10.0.0.2", "10.0.0.5") +
+		`visits 10.0.0.4 100 102
+		for host in 10.0.0.2 10.0.0.3; do ssh $host 'systemctl --user start counters'; done
+		until raftctl status --url https://10.0.0.2:8000/raft/ | grep 'Two clusters exist'; do sleep 0.1; done
+		visits 10.0.0.2 1 3
+		for host in $HOSTS; do ssh $host 'systemctl --user stop counters'; done
+		` + hosts("10.0.0.1 10.0.0.2 10.0.0.3 10.0.0.4 10.0.0.5") + "raftctl members remove 10.0.0.1:7000\n" +
+		block("for host in 10.0.0.2", "in 10.0.0.2", "in 10.0.0.1 10.0.0.5", "10.0.0.1", "10.0.0.2", "10.0.0.2", "10.0.0.5") +
+		"visits 10.0.0.1 0 3; visits 10.0.0.4 0 3; visits 10.0.0.5 0 3")
+}
+
 // site stands in for the operator's computer and the servers of the guide.
 type site struct {
 	t *testing.T

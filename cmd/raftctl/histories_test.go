@@ -15,6 +15,7 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/cli"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
@@ -91,6 +92,7 @@ func forgetCommands(t *testing.T, c *simulated) {
 }
 
 func TestRecoverChoosesNoHistory(t *testing.T) {
+	tier.Slow(t)
 	for name, noticed := range map[string]bool{"a member has noticed": true, "no member has noticed": false} {
 		t.Run(name, func(t *testing.T) {
 			u := leaveDirectories(t, func(t *testing.T, c *simulated) {
@@ -186,6 +188,7 @@ func TestRecoverPromisesNothingAfterDataLoss(t *testing.T) {
 
 // The survivor was down when the backup was taken.
 func TestRecoverShowsThatTheBackupIsNewer(t *testing.T) {
+	tier.Slow(t)
 	u := leaveDirectories(t, func(t *testing.T, c *simulated) {
 		must(c.Member(1).Do(t.Context(), 2))
 		c.Crash(1)
