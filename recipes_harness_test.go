@@ -253,13 +253,8 @@ func (d *deployment) replaceChangesBy(cc raftpb.ConfChangeI) {
 	}
 }
 
-func (d *deployment) forceFrom(survivor *server) {
-	for _, s := range d.servers {
-		s.down = true
-	}
-	survivor.reboot()
-	force(d.t, survivor.cfg.ID, survivor.group, survivor.applied, survivor.save)
-	survivor.restart()
+func simple(kind raftpb.ConfChangeType, id uint64) raftpb.ConfChangeI {
+	return &raftpb.ConfChange{Type: kind, NodeId: id}
 }
 
 // requireDurable cuts the power of all running servers. They must then accept a write, and agree.

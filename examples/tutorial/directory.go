@@ -17,6 +17,7 @@ import (
 const (
 	logDir       = "log"
 	dataLossFile = "data-loss"
+	historyFile  = "two-histories"
 )
 
 var errNotInitialized = errors.New("the directory is not initialized: " +
@@ -62,7 +63,7 @@ func (d directory) initialize(owner identity) error {
 	return log.Write(&batch)
 }
 
-// checkUsable refuses a directory that has no log, or whose member has lost data.
+// checkUsable refuses a directory that has no log, or whose member has recorded a data loss.
 func (d directory) checkUsable() error {
 	names, err := d.fs.List(d.path)
 	switch {
@@ -72,12 +73,14 @@ func (d directory) checkUsable() error {
 		return errNotInitialized
 	case slices.Contains(names, dataLossFile):
 		return fmt.Errorf("%w in an earlier run: replace this member under a new id", raft.ErrDataLoss)
+	case slices.Contains(names, historyFile):
+		return fmt.Errorf("%w in an earlier run: this member may have the only true data, so copy its directory, "+
+			"and choose a history before you delete %s", raft.ErrTwoHistories, d.join(historyFile))
 	}
 	return nil
 }
 
-// readIdentity refuses the log of another member.
-func (m *member) readIdentity() (owner identity, err error) {
+func (m *member) storedIdentity() (owner identity, err error) {
 	note := m.group.Note()
 	if note == nil {
 		return owner, errNotInitialized
@@ -85,19 +88,29 @@ func (m *member) readIdentity() (owner identity, err error) {
 	if err := json.Unmarshal(note, &owner); err != nil {
 		return owner, fmt.Errorf("the directory belongs to another program: %w", err)
 	}
-	if owner.Cluster != m.cluster || owner.ID != m.id {
-		return owner, fmt.Errorf("the directory belongs to member %d of cluster %d", owner.ID, owner.Cluster)
-	}
 	return owner, nil
 }
 
+// readIdentity refuses the log of another member.
+func (m *member) readIdentity() (identity, error) {
+	owner, err := m.storedIdentity()
+	if err == nil && (owner.Cluster != m.cluster || owner.ID != m.id) {
+		return owner, fmt.Errorf("the directory belongs to member %d of cluster %d", owner.ID, owner.Cluster)
+	}
+	return owner, err
+}
+
 // recordDataLoss prevents further starts, because the core may not notice the same loss again.
-// With two histories, this member may be the intact one. Corruption is noticed at each read.
+// With two histories, a snapshot could then overwrite the true one. Corruption is noticed at each read.
 func (d directory) recordDataLoss(cause error) error {
-	if !errors.Is(cause, raft.ErrDataLoss) || errors.Is(cause, raft.ErrTwoHistories) || errors.Is(cause, raftlog.ErrDamaged) {
+	if !errors.Is(cause, raft.ErrDataLoss) || errors.Is(cause, raftlog.ErrDamaged) {
 		return nil
 	}
-	return d.write(dataLossFile, func(w io.Writer) error {
+	name := dataLossFile
+	if errors.Is(cause, raft.ErrTwoHistories) {
+		name = historyFile
+	}
+	return d.write(name, func(w io.Writer) error {
 		_, err := fmt.Fprintln(w, cause)
 		return err
 	})

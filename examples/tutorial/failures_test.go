@@ -1,12 +1,11 @@
 package main
 
 import (
+	"errors"
 	"log/slog"
 	"math"
 	"path/filepath"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -44,6 +43,7 @@ func TestStartRefusesWrongDirectory(t *testing.T) {
 		} {
 			cfg := c.config(3, hostOf(3))
 			cfg.dir.fs = tt.disk
+			cfg.state = newState(c.realDir(tt.disk)) // the clones have no database, so they need their snapshot
 			cfg.cluster = tt.cluster
 			require.ErrorContains(c, c.start(cfg), tt.want)
 		}
@@ -65,9 +65,7 @@ func TestInitializeRefusesUsedDirectory(t *testing.T) {
 
 func TestMemberWithOldBackupStaysDownUntilReplaced(t *testing.T) {
 	withCluster(t, variant{}, func(c *cluster) {
-		c.stop(3)
-		backup := c.disks[3].Clone()
-		require.NoError(c, c.restart(3))
+		backup := c.backUp(3)
 		c.fill(1, "second")
 		c.requireState(3, "second", 1, 2, 3)
 		time.Sleep(electionTimeout)
@@ -84,43 +82,103 @@ func TestMemberWithOldBackupStaysDownUntilReplaced(t *testing.T) {
 	})
 }
 
+// Members 1 and 2 start on old copies. Later, their snapshot could overwrite member 3 without an error.
+func TestTwoHistoriesStopMemberUntilOperatorChooses(t *testing.T) {
+	for _, choice := range []string{"true data", "this member", "the leader"} {
+		t.Run(choice, func(t *testing.T) {
+			withCluster(t, variant{}, func(c *cluster) {
+				synctest.Wait()
+				old1, old2 := c.disks[1].Clone(), c.disks[2].Clone() // in this term, so that the other history has a later one
+				for range 3 {
+					c.mustWrite(3, "key=true")
+				}
+				c.requireState(3, "true", 1, 2, 3)
+				c.stop(3)
+				c.stop(2)
+				c.stop(1)
+				true1, true2 := c.disks[1], c.disks[2]
+				c.disks[1], c.disks[2] = old1, old2
+				require.NoError(c, errors.Join(c.restart(1), c.restart(2)))
+				for range 6 {
+					c.mustWrite(1, "key=other")
+				}
+				require.NoError(c, c.restart(3))
+				require.ErrorIs(c, c.failure(3), raft.ErrTwoHistories)
+				c.fill(1, "other")
+				leader := 3 - c.members[1].node.Status().Lead
+				c.lead(leader)
+				c.disks[3].PowerFailure(nil, 0)
+				require.ErrorIs(c, c.restart(3), raft.ErrTwoHistories)
+
+				switch choice {
+				case "true data":
+					c.stop(1)
+					c.stop(2)
+					c.disks[1], c.disks[2] = true1, true2
+					require.NoError(c, c.disks[3].Remove(c.members[3].dir.join(historyFile)))
+					require.NoError(c, errors.Join(c.restart(1), c.restart(2), c.restart(3)))
+					c.requireState(3, "true", 1, 2, 3)
+				case "this member":
+					c.forceFrom(c.disks[3])
+					c.growAndRequire("true")
+				case "the leader":
+					c.create(4, nil)
+					require.NoError(c, c.change(leader, change{add: 4, address: hostOf(4), remove: 3}))
+					c.requireState(4, "other", 1, 2, 4)
+				}
+			})
+		})
+	}
+}
+
 func TestOtherFailuresAllowRestart(t *testing.T) {
 	dir := directory{fs: memfs.New(), path: "data"}
 	require.NoError(t, dir.initialize(identity{ID: 1}))
-	for _, cause := range []error{raft.ErrTwoHistories, &raftlog.DamageError{}, syscall.EIO} {
+	for _, cause := range []error{&raftlog.DamageError{}, syscall.EIO} {
 		require.NoError(t, dir.recordDataLoss(cause))
 		require.NoError(t, dir.checkUsable())
 	}
 }
 
-// A failure of the state's file leaves the state behind the snapshot that the log has stored.
+// A failed Commit leaves the state behind the snapshot that the log has stored.
 func TestDiskErrorDuringCatchUpStopsMember(t *testing.T) {
-	for _, tt := range []struct {
-		name string
-		skip int // files that are written before
-	}{{"snapshot", 0}, {"state", 1}} {
-		t.Run(tt.name, func(t *testing.T) {
+	for _, failing := range []string{"snapshot", "state"} {
+		t.Run(failing, func(t *testing.T) {
 			withCluster(t, variant{onDisk: true}, func(c *cluster) {
 				c.stop(3)
 				c.fill(1, "second")
-				var files sync.Map
-				var count atomic.Int64
-				c.setFault(func(id uint64, op memfs.Op) error {
-					if id != 3 || !strings.Contains(op.Name, partialPrefix) {
-						return nil
-					}
-					if _, seen := files.LoadOrStore(op.Name, true); !seen && int(count.Add(1)) == tt.skip+1 {
-						return syscall.EIO
-					}
-					return nil
-				})
-				require.NoError(c, c.restart(3))
+				cfg := c.config(3, hostOf(3))
+				if failing == "state" {
+					cfg.state = c.hookAfterStart(3, cfg.state, func() error { return syscall.EIO })
+				} else {
+					c.setFault(failFileWrites)
+				}
+				require.NoError(c, c.start(cfg))
 				require.ErrorIs(c, c.failure(3), syscall.EIO)
+				c.fault.Store(nil)
 				require.NoError(c, c.restart(3))
 				c.requireState(3, "second", 1, 2, 3)
 			})
 		})
 	}
+}
+
+func failFileWrites(id uint64, op memfs.Op) error {
+	if id == 3 && strings.Contains(op.Name, partialPrefix) {
+		return syscall.EIO
+	}
+	return nil
+}
+
+// hookAfterStart calls hook before each Commit of an entry that the stopped member has not applied yet.
+func (c *cluster) hookAfterStart(id uint64, state stateMachine, hook func() error) stateMachine {
+	last := c.members[id].applied.Index
+	return hookedState{state, func(at position) error {
+		if at.Index <= last {
+			return nil
+		}
+		return hook()
+	}}
 }
 
 func TestLeaderDoesNotSendCorruptSnapshot(t *testing.T) {
@@ -200,17 +258,6 @@ func TestRestartWithAnotherSnapshotInterval(t *testing.T) {
 	})
 }
 
-// hangingState hangs in Commit until the test ends.
-type hangingState struct {
-	stateMachine
-	release <-chan struct{}
-}
-
-func (s hangingState) Commit(position) error {
-	<-s.release
-	return nil
-}
-
 func TestStopIsVisibleWhileDiskHangs(t *testing.T) {
 	for cause, logged := range map[error]bool{syscall.EIO: true, nil: false} {
 		withCluster(t, variant{}, func(c *cluster) {
@@ -218,7 +265,10 @@ func TestStopIsVisibleWhileDiskHangs(t *testing.T) {
 			c.fill(1, "second")
 			var log strings.Builder
 			cfg := c.config(3, hostOf(3))
-			cfg.state = hangingState{cfg.state, c.Context().Done()}
+			cfg.state = c.hookAfterStart(3, cfg.state, func() error {
+				<-c.Context().Done()
+				return nil
+			})
 			cfg.logger = slog.New(slog.NewTextHandler(&log, nil))
 			require.NoError(c, c.start(cfg))
 			time.Sleep(4 * electionTimeout)

@@ -1,10 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -20,10 +23,13 @@ import (
 )
 
 // cluster runs members in virtual time, on pipes and on disks in memory, for the cases that TestProgram lacks.
+// Each disk also has a real directory, for a database.
 type cluster struct {
 	*testing.T
 	variant
+	clusterID uint64 // for later starts, if not 0
 	disks     map[uint64]*memfs.FS
+	realDirs  map[*memfs.FS]string
 	members   map[uint64]*member
 	listeners sync.Map // by address
 	fault     atomic.Pointer[func(id uint64, op memfs.Op) error]
@@ -35,8 +41,10 @@ var threePeers = map[uint64]string{1: hostOf(1), 2: hostOf(2), 3: hostOf(3)}
 
 // withCluster runs test on three members, of which member 1 leads, and has compacted its log.
 func withCluster(t *testing.T, v variant, test func(*cluster)) {
+	now := time.Now()
 	synctest.Test(t, func(t *testing.T) {
-		c := &cluster{T: t, variant: v, disks: map[uint64]*memfs.FS{}, members: map[uint64]*member{}}
+		time.Sleep(time.Until(now)) // as in TestProgram, certificates that are valid today work
+		c := &cluster{T: t, variant: v, disks: map[uint64]*memfs.FS{}, realDirs: map[*memfs.FS]string{}, members: map[uint64]*member{}}
 		for id := range threePeers {
 			c.create(id, threePeers)
 		}
@@ -50,10 +58,35 @@ func (c *cluster) config(id uint64, address string) config {
 	l := &pipeListener{conns: make(chan net.Conn)}
 	l.open, l.cancel = context.WithCancel(context.Background())
 	c.listeners.Store(address, l)
-	return c.configOf(rafttest.Server{
+	cfg := c.configOf(rafttest.Server{
 		ID: id, Members: map[uint64]string{id: address}, Listener: l, Dial: c.dial,
 		FS: c.disks[id], Dir: "data", Watch: func(*raft.Config) {},
 	})
+	cfg.cluster = cmp.Or(c.clusterID, cfg.cluster)
+	cfg.state = c.stateOf(c.realDir(c.disks[id]), cfg.dir)
+	return cfg
+}
+
+func (c *cluster) realDir(disk *memfs.FS) string {
+	if c.realDirs[disk] == "" {
+		c.realDirs[disk] = c.TempDir()
+	}
+	return c.realDirs[disk]
+}
+
+// copyOf copies the disk of a stopped member, with its database. Clone leaves the database out.
+func (c *cluster) copyOf(disk *memfs.FS) *memfs.FS {
+	copied := disk.Clone()
+	require.NoError(c, os.CopyFS(c.realDir(copied), os.DirFS(c.realDir(disk))))
+	return copied
+}
+
+// backUp stops a member, copies its disk, and restarts it.
+func (c *cluster) backUp(id uint64) *memfs.FS {
+	c.stop(id)
+	backup := c.copyOf(c.disks[id])
+	require.NoError(c, c.restart(id))
+	return backup
 }
 
 // create starts a member on a new disk.
@@ -66,7 +99,7 @@ func (c *cluster) create(id uint64, peers map[uint64]string) {
 		return nil
 	}
 	cfg := c.config(id, hostOf(id))
-	require.NoError(c, cfg.dir.initialize(identity{Cluster: 1, ID: id, Peers: peers}))
+	require.NoError(c, cfg.dir.initialize(identity{Cluster: cfg.cluster, ID: id, Peers: peers}))
 	require.NoError(c, c.start(cfg))
 }
 
@@ -110,20 +143,30 @@ func (c *cluster) change(leader uint64, ch change) error {
 	return c.members[leader].changeMembers(c.deadline(), ch)
 }
 
+func (c *cluster) mustWrite(id uint64, command string) {
+	c.Helper()
+	_, err := c.members[id].write(c.deadline(), []byte(command))
+	require.NoError(c, err)
+	synctest.Wait()
+}
+
 // fill writes a value often enough for two snapshots.
 func (c *cluster) fill(id uint64, value string) {
 	for range 45 {
-		_, err := c.members[id].write(c.deadline(), []byte("key="+value))
-		require.NoError(c, err)
-		synctest.Wait()
+		c.mustWrite(id, "key="+value)
 	}
+}
+
+func (c *cluster) valueOf(id uint64, key string) string {
+	c.Helper()
+	value, err := c.members[id].read(c.deadline(), []byte(key))
+	require.NoError(c, err)
+	return string(value)
 }
 
 func (c *cluster) requireState(id uint64, value string, voters ...uint64) {
 	c.Helper()
-	got, err := c.members[id].read(c.deadline(), []byte("key"))
-	require.NoError(c, err)
-	require.Equal(c, value, string(got))
+	require.Equal(c, value, c.valueOf(id, "key"))
 	require.Equal(c, voters, c.members[id].node.Status().Config.Voters)
 }
 
@@ -131,6 +174,28 @@ func (c *cluster) snapshotPath(id uint64) string {
 	snap, err := c.members[id].group.Snapshot()
 	require.NoError(c, err)
 	return c.members[id].dir.join(snapshotFile(snap.Metadata.Index))
+}
+
+// hookedState calls a function before each Commit.
+type hookedState struct {
+	stateMachine
+	beforeCommit func(position) error
+}
+
+func (s hookedState) Commit(at position) error {
+	if err := s.beforeCommit(at); err != nil {
+		return err
+	}
+	return s.stateMachine.Commit(at)
+}
+
+func (s hookedState) Close() error { return closeState(s.stateMachine) }
+
+func closeState(state stateMachine) error {
+	if database, ok := state.(io.Closer); ok {
+		return database.Close()
+	}
+	return nil
 }
 
 func (c *cluster) dial(ctx context.Context, address string) (net.Conn, error) {

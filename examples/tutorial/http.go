@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -23,6 +24,7 @@ const (
 func (m *member) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle(rafthttp.Path, m.transport.Handler())
+	// In production, move the routes below to a second http.Server.
 	mux.Handle("POST /write", endpoint(m.write))
 	mux.Handle("POST /read", endpoint(m.read))
 	mux.Handle("POST /members", endpoint(m.serveChange))
@@ -36,6 +38,11 @@ func (m *member) handler() http.Handler {
 // serveChange takes "add=4&address=host:port", "remove=3", or both.
 func (m *member) serveChange(ctx context.Context, body []byte) ([]byte, error) {
 	form, errForm := url.ParseQuery(string(body))
+	for name, values := range form {
+		if !slices.Contains([]string{"add", "address", "remove"}, name) || len(slices.Compact(values)) > 1 {
+			return nil, fmt.Errorf("the field %q is unknown or repeated", name)
+		}
+	}
 	add, errAdd := strconv.ParseUint(cmp.Or(form.Get("add"), "0"), 10, 64)
 	remove, errRemove := strconv.ParseUint(cmp.Or(form.Get("remove"), "0"), 10, 64)
 	if err := errors.Join(errForm, errAdd, errRemove); err != nil {

@@ -27,6 +27,9 @@ func (m *member) loop(worker chan<- []raft.Ready) error {
 			if !ok {
 				return m.node.Err()
 			}
+			if rd.HardState != nil {
+				m.term.Store(rd.HardState.Term)
+			}
 			m.send(rd.Messages) // messages that must wait for a write come in a later Ready
 			if rd.HardState != nil || rd.Snapshot != nil || len(rd.Entries)+len(rd.CommittedEntries) > 0 {
 				queue = append(queue, rd) // heartbeats must not pile up while the disk hangs

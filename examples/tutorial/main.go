@@ -22,13 +22,17 @@ import (
 	"github.com/raft/raft/raftlog"
 )
 
+const demoCluster = 1
+
 var (
 	idFlag      = flag.Uint64("id", 0, "run only this member, instead of all -peers")
 	initFlag    = flag.String("init", "", "create the directory of the new member -id, and exit: `bootstrap or join`")
-	clusterFlag = flag.Uint64("cluster", 1, "the id of the cluster")
+	forceFlag   = flag.Bool("force", false, "make the copy of an old member's directory in DIR/ID the only member of a new -cluster, and exit")
+	clusterFlag = flag.Uint64("cluster", demoCluster, "the id of the cluster")
 	dirFlag     = flag.String("dir", "tutorial-data", "each member keeps its data in `DIR`/ID")
 	peersFlag   = flag.String("peers", "127.0.0.1:7301,127.0.0.1:7302,127.0.0.1:7303", "the addresses of the initial members 1, 2 and so on")
-	addressFlag = flag.String("address", "", "the host:port of member -id (default: from -peers)")
+	addressFlag = flag.String("address", "", "the host:port at which the others reach member -id (default: from -peers)")
+	listenFlag  = flag.String("listen", "", "the host:port at which member -id listens (default: its address)")
 	everyFlag   = flag.Uint64("snapshot-every", 10000, "the number of entries between snapshots")
 )
 
@@ -55,8 +59,12 @@ func runCommand(ctx context.Context) error {
 		return fmt.Errorf("unexpected argument %q", flag.Arg(0))
 	case *clusterFlag == 0 || *everyFlag == 0:
 		return errors.New("-cluster and -snapshot-every must be above 0")
-	case id == 0 && (*initFlag != "" || *addressFlag != ""):
-		return errors.New("-init and -address need -id")
+	case id == 0 && (*initFlag != "" || *forceFlag || *addressFlag != "" || *listenFlag != ""):
+		return errors.New("-init, -force, -address and -listen need -id")
+	case *forceFlag && *initFlag != "":
+		return errors.New("pass -init or -force, not both")
+	case *forceFlag:
+		return forceCommand(id, cmp.Or(*addressFlag, peers[id]))
 	case id == 0:
 		return demo(ctx, peers)
 	case *initFlag == "":
@@ -73,29 +81,49 @@ func directoryOf(id uint64) directory {
 	return directory{fs: raftlog.OS(), path: filepath.Join(*dirFlag, fmt.Sprint(id))}
 }
 
-// serve runs one member until it fails, or ctx is cancelled.
-func serve(ctx context.Context, id uint64, address string) error {
+func configFromFlags(id uint64, address string) (config, error) {
 	if err := checkAddress(address); err != nil {
-		return fmt.Errorf("-address: %w", err)
+		return config{}, fmt.Errorf("-address: %w", err)
 	}
-	listener, err := net.Listen("tcp", address)
-	if err != nil {
-		return err
-	}
-	defer listener.Close()
 	dir := directoryOf(id)
-	m, err := start(config{
+	return config{
 		cluster:       *clusterFlag,
 		id:            id,
 		address:       address,
-		listener:      listener,
 		dir:           dir,
-		state:         store{},
+		state:         newState(dir.path),
 		snapshotEvery: *everyFlag,
 		logger:        slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
-	})
+	}, nil
+}
+
+func forceCommand(id uint64, address string) error {
+	cfg, err := configFromFlags(id, address)
 	if err != nil {
-		return fmt.Errorf("starting from %s: %w", dir.path, err)
+		return err
+	}
+	kept, err := force(cfg)
+	if err != nil {
+		return fmt.Errorf("forcing %s: %w", cfg.dir.path, err)
+	}
+	fmt.Printf("Member %d is the only member of cluster %d. It has the old log up to term %d, index %d, and no later write.\n",
+		id, cfg.cluster, kept.term, kept.index)
+	return nil
+}
+
+// serve runs one member until it fails, or ctx is cancelled.
+func serve(ctx context.Context, id uint64, address string) error {
+	cfg, err := configFromFlags(id, address)
+	if err != nil {
+		return err
+	}
+	if cfg.listener, err = net.Listen("tcp", cmp.Or(*listenFlag, address)); err != nil {
+		return err
+	}
+	defer cfg.listener.Close()
+	m, err := start(cfg)
+	if err != nil {
+		return fmt.Errorf("starting from %s: %w", cfg.dir.path, err)
 	}
 	select {
 	case <-ctx.Done():
@@ -107,10 +135,8 @@ func serve(ctx context.Context, id uint64, address string) error {
 // demo runs all initial members. If one stops, the others go on, as separate processes would.
 func demo(ctx context.Context, peers map[uint64]string) error {
 	if names, _ := os.ReadDir(*dirFlag); len(names) == 0 {
-		for id := range peers {
-			if err := directoryOf(id).initialize(identity{Cluster: *clusterFlag, ID: id, Peers: peers}); err != nil {
-				return err
-			}
+		if err := initializeDemo(peers); err != nil {
+			return err
 		}
 	}
 	fmt.Printf("Starting %d members in %s. Stop them with Ctrl-C. Try:\n", len(peers), *dirFlag)
@@ -129,4 +155,24 @@ func demo(ctx context.Context, peers map[uint64]string) error {
 		}
 	}
 	return failure
+}
+
+// initializeDemo refuses the flags of a real cluster: its member may have lost its disk, and lack only -id.
+func initializeDemo(peers map[uint64]string) error {
+	if *clusterFlag != demoCluster {
+		return fmt.Errorf("%s is empty, and the demo creates only cluster %d: pass -id", *dirFlag, demoCluster)
+	}
+	for _, address := range peers {
+		listener, err := net.Listen("tcp", address)
+		if err != nil {
+			return fmt.Errorf("without -id, all -peers run on this server: %w", err)
+		}
+		defer listener.Close()
+	}
+	for id := range peers {
+		if err := directoryOf(id).initialize(identity{Cluster: demoCluster, ID: id, Peers: peers}); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -145,14 +145,29 @@ func TestKillLosesNoAcknowledgedWrite(t *testing.T) {
 func TestWrongCommandLine(t *testing.T) {
 	p := newProcesses(t)
 	for args, want := range map[string]string{
-		"-id 1":           "not initialized",
-		"-id 4":           "-address",
-		"-init join":      "need -id",
-		"-id 1 -init yes": "bootstrap or join",
-		"-cluster 0":      "above 0",
+		"-id 1":                   "not initialized",
+		"-id 4":                   "-address",
+		"-init join":              "need -id",
+		"-id 1 -init yes":         "bootstrap or join",
+		"-cluster 0":              "above 0",
+		"-cluster 4711":           "pass -id",
+		"-force":                  "need -id",
+		"-id 1 -force":            "not initialized",
+		"-id 1 -force -init join": "not both",
 	} {
 		output, err := p.command(strings.Fields(args)...).CombinedOutput()
 		require.Error(t, err, args)
 		require.Contains(t, string(output), want)
 	}
+
+	// To the demo, a port in use looks like the address of another server.
+	taken, err := net.Listen("tcp", p.addresses[1])
+	require.NoError(t, err)
+	defer taken.Close()
+	output, err := p.command().CombinedOutput()
+	require.Error(t, err)
+	require.Contains(t, string(output), "without -id")
+	names, err := os.ReadDir(p.dir)
+	require.NoError(t, err)
+	require.Empty(t, names)
 }

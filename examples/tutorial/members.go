@@ -97,6 +97,8 @@ func (m *member) checkChange(c change, conf *raftpb.ConfState) error {
 	switch {
 	case c.add == c.remove:
 		return errors.New("name a member to add, another one to remove, or both")
+	case c.add == 0 && c.address != "":
+		return errors.New("an address needs a member to add")
 	case c.remove != 0 && m.addressOf(c.remove) == "":
 		return fmt.Errorf("there is no member %d", c.remove)
 	case c.add == 0 && len(without(conf.Voters, c.remove)) == 0:

@@ -1,7 +1,11 @@
 package main
 
 import (
+	"log/slog"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -19,6 +23,7 @@ func TestChangeKeepsMajority(t *testing.T) {
 			{change{}, "name a member"},
 			{change{remove: 9}, "no member 9"},
 			{change{add: 4, address: "no port"}, "not host:port"},
+			{change{remove: 3, address: hostOf(4)}, "needs a member to add"},
 			{change{remove: 2}, "incomplete"},
 			{change{add: 4, address: "typo:7000", remove: 2}, "incomplete"},
 			{change{add: 4, address: "typo:7000", remove: 3}, "incomplete"},
@@ -75,5 +80,54 @@ func TestChangesMissedWhileDownSurviveOwnSnapshot(t *testing.T) {
 		require.NoError(c, c.restart(3))
 		c.requireState(3, "third", 1, 2, 3, 4)
 		require.Equal(c, "moved:7000", c.members[3].addressOf(2))
+	})
+}
+
+func TestChangeIsDoneWhollyOrRefused(t *testing.T) {
+	withCluster(t, variant{}, func(c *cluster) {
+		c.create(4, nil)
+		for _, body := range []string{"remove=2&remove=3", "add=4&address=" + hostOf(4) + "&replace=3"} {
+			_, err := c.members[1].serveChange(c.deadline(), []byte(body))
+			require.ErrorContains(c, err, "unknown or repeated")
+			c.requireState(1, "first", 1, 2, 3)
+		}
+		_, err := c.members[1].serveChange(c.deadline(), []byte("add=&address=&remove=3&remove=3"))
+		require.NoError(c, err)
+		c.requireState(1, "first", 1, 2)
+	})
+}
+
+// restartAt restarts a member that listens at one address, and is configured with another. It returns the
+// member's first warnings.
+func (c *cluster) restartAt(id uint64, listen, address string) string {
+	c.stop(id)
+	var log strings.Builder
+	cfg := c.config(id, listen)
+	cfg.address = address
+	cfg.logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	require.NoError(c, c.start(cfg))
+	time.Sleep(6 * electionTimeout)
+	synctest.Wait()
+	return log.String()
+}
+
+func TestMoveWarnsUntilItIsReported(t *testing.T) {
+	withCluster(t, variant{}, func(c *cluster) {
+		require.Empty(c, c.restartAt(3, hostOf(3), hostOf(3)))
+		require.Contains(c, c.restartAt(3, "moved:7000", "moved:7000"), "stored="+hostOf(3))
+		require.NoError(c, c.change(1, change{add: 3, address: "moved:7000"}))
+		c.mustWrite(3, "key=second")
+		require.Empty(c, c.restartAt(3, "moved:7000", "moved:7000"), "the snapshot still has the former address")
+	})
+}
+
+func TestMemberJoinsLeaderWithWildcardAddress(t *testing.T) {
+	withCluster(t, variant{}, func(c *cluster) {
+		require.Empty(c, c.restartAt(3, hostOf(3), "0.0.0.0:7000"))
+		c.lead(3)
+		c.create(4, nil)
+		require.Contains(c, c.restartAt(4, hostOf(4), "[::]:7000"), "-listen", "it has no other address yet")
+		require.NoError(c, c.change(3, change{add: 4, address: hostOf(4)}))
+		c.requireState(4, "first", 1, 2, 3, 4)
 	})
 }

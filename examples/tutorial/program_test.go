@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"math/rand/v2"
 	"net"
@@ -85,13 +86,14 @@ func (v variant) startOn(s rafttest.Server) (rafttest.Process, error) {
 }
 
 func (v variant) configOf(s rafttest.Server) config {
-	cfg := config{
+	dir := directory{fs: s.FS, path: s.Dir, logFileSize: 64 << 10}
+	return config{
 		cluster:       1,
 		id:            s.ID,
 		address:       s.Members[s.ID],
 		listener:      s.Listener,
-		dir:           directory{fs: s.FS, path: s.Dir, logFileSize: 64 << 10},
-		state:         store{},
+		dir:           dir,
+		state:         v.stateOf(s.Dir, dir),
 		snapshotEvery: 20, // so that lagging members need snapshots
 		logger:        slog.New(slog.DiscardHandler),
 		dial:          func(ctx context.Context, _, address string) (net.Conn, error) { return s.Dial(ctx, address) },
@@ -100,10 +102,15 @@ func (v variant) configOf(s rafttest.Server) config {
 			s.Watch(c) // checks the contract
 		},
 	}
-	if v.onDisk {
-		cfg.state = &diskStore{stateMachine: cfg.state, dir: cfg.dir}
+}
+
+// stateOf gives a database a real directory. With onDisk, it keeps any other state on the simulated disk.
+func (v variant) stateOf(realDir string, simulated directory) stateMachine {
+	state := newState(realDir)
+	if _, isDatabase := state.(io.Closer); v.onDisk && !isDatabase {
+		return &diskStore{stateMachine: state, dir: simulated}
 	}
-	return cfg
+	return state
 }
 
 // workload makes the clients' requests, and says which responses are right. Adapt it to your state machine.

@@ -45,7 +45,7 @@ func (m *member) write(ctx context.Context, command []byte) ([]byte, error) {
 func (m *member) propose(ctx context.Context, command []byte) ([]byte, error) {
 	var id proposalID
 	rand.Read(id[:])
-	p := proposal{term: m.node.Status().Term, done: make(chan outcome, 1)}
+	p := proposal{term: m.term.Load(), done: make(chan outcome, 1)}
 	m.proposals.Store(id, p)
 	defer m.proposals.Delete(id)
 

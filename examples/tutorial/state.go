@@ -8,10 +8,14 @@ import (
 
 // Step 1: the state machine. Replace store by your own.
 
+// newState returns the state machine of the member whose directory is dir. It opens nothing: Load does.
+func newState(dir string) stateMachine { return store{} }
+
 // stateMachine is the replicated state. An error stops the member, except one of Query.
 // Query may run during Query, Snapshot and Commit. No other calls overlap.
 type stateMachine interface {
 	// Apply executes a command. It must be deterministic, and must not change the command.
+	// The result must stay valid after the call, as must that of Query: copy it out of a database.
 	// Reject an invalid command in the result: an error would stop every member.
 	Apply(command []byte) (result []byte, err error)
 	// Query reads the state. Later commands must not change the bytes of a result.
@@ -21,8 +25,10 @@ type stateMachine interface {
 	Restore(r io.Reader) error
 
 	// Commit stores the effects of Apply and Restore in one atomic write with their position.
-	// Load returns the stored position at start. For a state in memory, both do nothing.
+	// Query and Snapshot need not see those effects earlier.
 	Commit(position) error
+	// Load opens the database at start, and returns the stored position. If it succeeds, a state
+	// that is an io.Closer is closed at the stop. For a state in memory, Commit and Load do nothing.
 	Load() (position, error)
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"slices"
 
@@ -20,6 +21,7 @@ func (m *member) run() {
 	go func() { m.stop(server.Serve(m.listener)) }()
 	m.tasks.Go(func() { m.stop(m.loop(queues)) })
 	m.tasks.Go(func() { m.stop(m.work(queues)) })
+	m.tasks.Go(m.warnOfAddress)
 
 	<-m.running.Done()
 	if cause := context.Cause(m.running); cause != context.Canceled {
@@ -33,7 +35,17 @@ func (m *member) run() {
 	if cause := cmp.Or(m.node.Err(), context.Cause(m.running)); cause != context.Canceled {
 		m.err = errors.Join(cause, m.dir.recordDataLoss(cause))
 	}
-	m.err = errors.Join(m.err, m.log.Close())
+	m.err = errors.Join(m.err, m.closeFiles())
+}
+
+// closeFiles closes the state before the log, whose lock keeps other processes away from both.
+func (m *member) closeFiles() (err error) {
+	m.mu.Lock() // waits for queries
+	defer m.mu.Unlock()
+	if state, ok := m.state.(io.Closer); ok && m.loaded {
+		err = state.Close()
+	}
+	return errors.Join(err, m.log.Close())
 }
 
 // wait returns the error that has stopped the member, or nil after an orderly stop.

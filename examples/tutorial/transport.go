@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
 	"time"
 
@@ -57,6 +58,20 @@ func (m *member) updatePeers() {
 	}
 }
 
+// warnOfAddress reports an address at which the others may not find this member.
+func (m *member) warnOfAddress() {
+	if m.node.WaitApplied(m.running, m.node.Status().Commit) != nil { // earlier entries may have former addresses
+		return
+	}
+	switch stored := m.addressOf(m.id); {
+	case isWildcard(m.address):
+		m.logger.Warn("other servers cannot dial this member's address: pass it as -listen, and a real one as -address", "address", m.address)
+	case stored != "" && stored != m.address:
+		m.logger.Warn("this member has stored another address for itself: move one member at a time, and report each move to /members",
+			"address", m.address, "stored", stored)
+	}
+}
+
 // send waits for neither the network nor the disk.
 func (m *member) send(msgs []*raftpb.Message) {
 	for i, msg := range msgs {
@@ -73,4 +88,9 @@ func checkAddress(address string) error {
 		return fmt.Errorf("the address %q is not host:port", address)
 	}
 	return nil
+}
+
+func isWildcard(address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	return net.ParseIP(host).IsUnspecified()
 }
