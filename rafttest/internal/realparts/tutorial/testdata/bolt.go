@@ -1,0 +1,147 @@
+package main
+
+import (
+	"bytes"
+	"encoding/gob"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"go.etcd.io/bbolt"
+)
+
+var dataBucket, metaBucket, positionKey = []byte("data"), []byte("meta"), []byte("position")
+
+// boltState is the tutorial's map on bbolt.
+type boltState struct {
+	dir string
+	db  *bbolt.DB
+	tx  *bbolt.Tx // the changes since the last Commit, or nil; only one goroutine may use it
+}
+
+func (s *boltState) Load() (at position, err error) {
+	path := filepath.Join(s.dir, "state.db")
+	if s.db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: time.Second}); err != nil {
+		return at, fmt.Errorf("opening %s: %w", path, err)
+	}
+	err = s.db.Update(func(tx *bbolt.Tx) error {
+		if meta := tx.Bucket(metaBucket); meta != nil {
+			return json.Unmarshal(meta.Get(positionKey), &at)
+		}
+		_, errData := tx.CreateBucket(dataBucket)
+		_, errMeta := tx.CreateBucket(metaBucket)
+		if err := errors.Join(errData, errMeta); err != nil {
+			return err
+		}
+		return putPosition(tx, at)
+	})
+	if err != nil {
+		return at, errors.Join(err, s.db.Close())
+	}
+	return at, nil
+}
+
+func (s *boltState) Close() error {
+	if s.tx != nil {
+		_ = s.tx.Rollback() // or Close would wait for it; the log replays its commands
+		s.tx = nil
+	}
+	return s.db.Close()
+}
+
+// begin opens the write transaction, unless it is open.
+func (s *boltState) begin() (err error) {
+	if s.tx == nil {
+		s.tx, err = s.db.Begin(true)
+	}
+	return err
+}
+
+func (s *boltState) Apply(command []byte) ([]byte, error) {
+	name, value, _ := strings.Cut(string(command), "=")
+	key := boltKey(name)
+	if len(key) > bbolt.MaxKeySize {
+		return []byte("rejected: the key is too long"), nil // Put's error would stop every member
+	}
+	if err := s.begin(); err != nil {
+		return nil, err
+	}
+	data := s.tx.Bucket(dataBucket)
+	previous := bytes.Clone(data.Get(key)) // bbolt's bytes are valid only in the transaction
+	if value == "" {
+		return previous, data.Delete(key)
+	}
+	return previous, data.Put(key, []byte(value))
+}
+
+// boltKey adds a prefix, because bbolt refuses an empty key.
+func boltKey(name string) []byte { return []byte("/" + name) }
+
+func (s *boltState) Commit(at position) error {
+	if err := s.begin(); err != nil {
+		return err
+	}
+	if err := putPosition(s.tx, at); err != nil {
+		return err
+	}
+	tx := s.tx
+	s.tx = nil
+	return tx.Commit()
+}
+
+func putPosition(tx *bbolt.Tx, at position) error {
+	encoded, err := json.Marshal(at)
+	if err != nil {
+		return err
+	}
+	return tx.Bucket(metaBucket).Put(positionKey, encoded)
+}
+
+// Query has a transaction of its own, because it overlaps other queries and Commit.
+func (s *boltState) Query(name []byte) (value []byte, err error) {
+	err = s.db.View(func(tx *bbolt.Tx) error {
+		value = bytes.Clone(tx.Bucket(dataBucket).Get(boltKey(string(name))))
+		return nil
+	})
+	return value, err
+}
+
+// boltPair is a record of a snapshot.
+type boltPair struct{ Key, Value []byte }
+
+func (s *boltState) Snapshot(w io.Writer) error {
+	encoder := gob.NewEncoder(w)
+	return s.db.View(func(tx *bbolt.Tx) error {
+		return tx.Bucket(dataBucket).ForEach(func(key, value []byte) error {
+			return encoder.Encode(boltPair{key, value})
+		})
+	})
+}
+
+func (s *boltState) Restore(r io.Reader) error {
+	if err := s.begin(); err != nil {
+		return err
+	}
+	if err := s.tx.DeleteBucket(dataBucket); err != nil {
+		return err
+	}
+	data, err := s.tx.CreateBucket(dataBucket)
+	if err != nil {
+		return err
+	}
+	for decoder := gob.NewDecoder(r); ; {
+		var pair boltPair // a new one each time: Put keeps the bytes until the commit
+		if err := decoder.Decode(&pair); err == io.EOF {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if err := data.Put(pair.Key, pair.Value); err != nil {
+			return err
+		}
+	}
+}
