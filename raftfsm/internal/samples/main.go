@@ -1,9 +1,9 @@
-// Samples writes data directories of raftfsm and examples/kv that later versions must be able to open:
+// Samples writes data directories of raftfsm, examples/kv and examples/tutorial that later versions must be able to open:
 //
 //	samples SCRATCH REPOSITORY COMMIT
 //
-// .ci/samples runs it in the root of a release's code. The tests are in raftfsm/released_test.go and
-// examples/kv/released_test.go. They expect the same history of each release, so add to it, but do not change it.
+// .ci/samples runs it in the root of a release's code. The tests are in released_test.go of raftfsm, examples/kv
+// and examples/tutorial/repotests. They expect the same history of each release, so add to it, but do not change it.
 package main
 
 import (
@@ -36,6 +36,10 @@ func main() {
 	dir = filepath.Join(scratch, "kv")
 	writeKV(ctx, scratch, dir)
 	pack(dir, filepath.Join(repository, "examples", "kv", "testdata", commit+".zip"))
+
+	dir = filepath.Join(scratch, "tutorial")
+	writeTutorial(ctx, scratch, dir)
+	pack(dir, filepath.Join(repository, "examples", "tutorial", "repotests", "testdata", commit+".zip"))
 }
 
 func pack(dir, file string) {
