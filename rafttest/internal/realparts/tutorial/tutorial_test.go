@@ -31,6 +31,8 @@ func TestTutorialOnBolt(t *testing.T) {
 		args = append(args, "-race", "-run", strings.Join(required, "|"))
 	} else {
 		goTool(t, dir, "vet")
+		recordRelease(t, dir)
+		required = append(required, "TestHistory")
 	}
 	if os.Getenv("RAFTTEST_SEEDS") == "" {
 		t.Setenv("RAFTTEST_SEEDS", seeds)
@@ -39,6 +41,15 @@ func TestTutorialOnBolt(t *testing.T) {
 	for _, name := range required {
 		require.Contains(t, output, "--- PASS: "+name+" ")
 	}
+}
+
+// recordRelease records the first release, as the guide says. That run always fails.
+func recordRelease(t *testing.T, dir string) {
+	cmd := exec.CommandContext(t.Context(), "go", "test", "-run", "TestHistory")
+	cmd.Dir = dir
+	cmd.Env = append(cmd.Environ(), "GOWORK=off", "RAFTTEST_RECORD=v1", "RAFTTEST_SEEDS=0")
+	output, _ := cmd.CombinedOutput()
+	require.Contains(t, string(output), "commit it")
 }
 
 func copyFiles(t *testing.T, dir string, patterns ...string) {
