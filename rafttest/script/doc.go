@@ -14,6 +14,9 @@
 //
 // Run a test with -rewrite to write the output into the script, and then read the diff.
 //
+// A script is in UTF-8, with or without a byte order mark. Lines end with LF, CRLF or CR, and
+// trailing spaces are ignored. Rewriting keeps the mark, and ends all lines like the first.
+//
 // Each member is a raft.RawNode with a raft.MemoryStorage and a state machine that stores the
 // applied entries. Nothing happens without a command. The election timeout of member n is
 // ElectionTick+n-1 ticks, for n up to ElectionTick. After every command, Run checks that all

@@ -15,7 +15,8 @@ import (
 
 // Run runs every script whose name matches pattern (see filepath.Match), each as a subtest with
 // its own cluster. A script fails if its output differs, if a command is invalid, or if a rule
-// of Raft is broken. If no script matches, the test fails.
+// of Raft is broken. A script without commands fails too, because it checks nothing. If no script
+// matches, the test fails.
 func Run(t *testing.T, pattern string) {
 	t.Helper()
 	paths, err := filepath.Glob(pattern)
@@ -27,16 +28,36 @@ func Run(t *testing.T, pattern string) {
 	}
 	for _, path := range paths {
 		name, _, _ := strings.Cut(filepath.Base(path), ".")
-		t.Run(name, func(t *testing.T) {
-			e := newEnv()
-			datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
-				out, err := e.run(d)
-				if err != nil {
-					d.Fatalf(t, "%v\n%s", err, out)
-				}
-				return out
-			})
-		})
+		t.Run(name, func(t *testing.T) { runFile(t, path) })
+	}
+}
+
+// runFile runs a plain copy of a script, because datadriven reads only that form, and rewrites only files.
+func runFile(t *testing.T, path string) {
+	plain := filepath.Join(t.TempDir(), filepath.Base(path))
+	original, err := copyPlain(path, plain)
+	if err != nil {
+		t.Fatalf("script: %v", err)
+	}
+	e := newEnv()
+	var ran, rewritten bool
+	datadriven.RunTest(t, plain, func(t *testing.T, d *datadriven.TestData) string {
+		ran = true
+		rewritten = d.Rewrite
+		d.Pos = path + strings.TrimPrefix(d.Pos, plain)
+		out, err := e.run(d)
+		if err != nil {
+			d.Fatalf(t, "%v\n%s", err, out)
+		}
+		return plainText(out)
+	})
+	if !ran {
+		t.Fatalf("script: %s checks nothing: it has no commands", path)
+	}
+	if rewritten {
+		if err := original.copyBack(plain, path); err != nil {
+			t.Fatalf("script: %v", err)
+		}
 	}
 }
 
