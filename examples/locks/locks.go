@@ -10,6 +10,10 @@ import (
 	"github.com/raft/raft/replica"
 )
 
+// version is the Config.Version of this release. Version 0 stops at a command with Elapsed or Deadline,
+// and at a snapshot with Measured. Its commands must keep their effect, because members replay them.
+const version = 1
+
 // Command is a request of a client, or the time.
 type Command struct {
 	Op    string // acquire, renew, release, tick or skip
@@ -17,11 +21,14 @@ type Command struct {
 	Name  string
 	Token uint64
 	TTL   time.Duration
-	Now   time.Time
+	Now   time.Time // the leader's clock, in the ticks before Locks.Measured is set
+
+	Elapsed  time.Duration // the time that the leader has measured since its last tick
+	Deadline time.Time     // if not zero, the command is refused once Locks.Now is later
 }
 
-// Lease is a lock or a remembered answer. Its time runs from the next tick, because the machine's
-// clock may be far behind, as after an outage.
+// Lease is a lock or a remembered answer. Its time runs from the next tick, because that tick also
+// covers time from before the lease.
 type Lease struct {
 	Token   uint64
 	TTL     time.Duration
@@ -32,14 +39,21 @@ type Lease struct {
 type Locks struct {
 	Held    map[string]Lease // by name
 	Answers map[string]Lease // by Command.ID
-	Now     time.Time        // the latest time that any leader has proposed
+	Now     time.Time        // the stored time; once Measured is set, it is no time of day
 	Last    uint64           // the highest token so far
+	// Measured records that all members have reached version 1. Member.Version cannot: it is 0 again
+	// after a restart while another member is down.
+	Measured bool `json:",omitzero"`
 
 	at replica.Position // of the current command; no part of the state
 }
 
-// retryTime is how long a client may repeat a request.
-const retryTime = 10 * time.Minute
+const (
+	// retryTime is how long a client may repeat a request.
+	retryTime = 10 * time.Minute
+	// attemptTime is how long a command with a Deadline may take to reach the log.
+	attemptTime = 2 * time.Minute
+)
 
 // NewLocks returns a machine in which all locks are free.
 func NewLocks() *Locks { return &Locks{Held: map[string]Lease{}, Answers: map[string]Lease{}} }
@@ -52,9 +66,16 @@ func (l *Locks) Apply(c Command) uint64 {
 	if first, repeated := l.Answers[c.ID]; repeated {
 		return first.Token
 	}
+	keep := retryTime
+	if !c.Deadline.IsZero() {
+		if l.Now.After(c.Deadline) { // the answer to another attempt may have expired
+			return 0
+		}
+		keep += attemptTime
+	}
 	token := l.execute(c)
 	if token != 0 && c.ID != "" { // a refusal has no effect, so it may be decided anew
-		l.Answers[c.ID] = Lease{Token: token, TTL: retryTime}
+		l.Answers[c.ID] = Lease{Token: token, TTL: keep}
 	}
 	return token
 }
@@ -76,7 +97,10 @@ func (l *Locks) execute(c Command) uint64 {
 	case c.Op == "skip":
 		l.Last = max(l.Last, c.Token)
 	case c.Op == "tick":
-		if c.Now.After(l.Now) { // the clock of a new leader may be behind
+		if c.Elapsed > 0 {
+			l.Now = l.Now.Add(c.Elapsed)
+			l.Measured = true
+		} else if c.Now.After(l.Now) { // the clock of a new leader may be behind
 			l.Now = c.Now
 		}
 		expire(l.Held, l.Now)

@@ -6,17 +6,28 @@
 //	go run ./examples/locks -address 127.0.0.1:8002
 //	go run ./examples/locks -address 127.0.0.1:8003
 //
-// Then ask any member. Repeat a request with the same Idempotency-Key, and it takes effect once:
+// Then ask any member. Repeat a request with the same Idempotency-Key within ten minutes, and it takes effect once:
 //
 //	token=$(curl -X POST -H "Idempotency-Key: $(uuidgen)" 'http://127.0.0.1:8001/locks/printer/acquire?ttl=1m&wait=10s')
 //	curl -X POST "http://127.0.0.1:8002/locks/printer/renew?ttl=1m&token=$token"
 //	curl http://127.0.0.1:8003/locks/printer
 //	curl -X POST "http://127.0.0.1:8003/locks/printer/release?token=$token"
 //
-// http://127.0.0.1:8001/raft/ shows the cluster. Take a backup, and restore it in this cluster or in a new one:
+// http://127.0.0.1:8001/raft/ shows the cluster. Take each backup under a new name, so that a failure harms no earlier one:
 //
-//	curl -f -o locks.backup http://127.0.0.1:8001/raft/backup
-//	curl -X POST -T locks.backup http://127.0.0.1:8001/raft/restore
+//	backup=locks-$(date +%s).backup
+//	curl -f -o "$backup" http://127.0.0.1:8001/raft/backup
+//
+// To restore it in this cluster or in a new one, follow docs/operate/restore-checklist.md, and keep the clients
+// away until this reports success:
+//
+//	curl -X POST -T "$backup" http://127.0.0.1:8001/raft/restore
+//
+// A restore or a recovery forgets the latest locks, so only their tokens keep two holders apart. Tokens keep
+// growing by themselves, if the members' clocks are right.
+//
+// You can roll back to the example of 0.11 only until every member has run this release. The leader then begins to
+// measure time in a way that stops older members. To start such a member again, upgrade it.
 //
 // A member that has lost its directory only needs a restart. Stop a member only if its path /raft/ok-to-stop
 // answers 200. The directory deploy has files for Kubernetes and systemd.
@@ -61,6 +72,7 @@ func main() {
 		Address:  *address,
 		Peers:    strings.Split(*peers, ","),
 		NonVoter: *nonVoter,
+		Version:  version,
 	}
 	if err := run(ctx, cfg, cmp.Or(*listen, *address), *probes, *certificates); err != nil {
 		log.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"log"
 	"net/http"
 	"strconv"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -21,13 +22,14 @@ type service struct {
 }
 
 const (
-	// tickTime is the precision of leases: each lasts up to two ticks longer than its TTL.
+	// tickTime is the precision of leases: each lasts up to two ticks longer than its TTL. The time
+	// without a leader, and the time that the ticks take to commit, come on top.
 	tickTime = 200 * time.Millisecond
 	// requestTime limits the wait for a majority.
 	requestTime = 10 * time.Second
 )
 
-// keepTime proposes the time whenever this member leads, until ctx or the member ends.
+// keepTime proposes ticks whenever this member leads, until ctx or the member ends.
 func (s service) keepTime(ctx context.Context) {
 	for {
 		lead, err := s.member.Leading(ctx)
@@ -35,15 +37,53 @@ func (s service) keepTime(ctx context.Context) {
 			return
 		}
 		for lead.Err() == nil {
-			if _, err := s.member.Do(lead, Command{Op: "tick", Now: time.Now().UTC()}); err != nil && lead.Err() == nil {
+			if err := s.tick(lead); err != nil && lead.Err() == nil {
 				log.Print("lock leases cannot expire, because the tick command failed: ", err)
-			}
-			select {
-			case <-time.After(tickTime):
-			case <-lead.Done():
 			}
 		}
 	}
+}
+
+// tick waits, and proposes how long that took. It uses the time of day only while a member may run
+// version 0: one clock that is an hour ahead then stops the stored time for an hour.
+func (s service) tick(lead context.Context) error {
+	start := time.Now()
+	select {
+	case <-time.After(tickTime):
+	case <-lead.Done():
+		return lead.Err()
+	}
+	var measured bool
+	if err := s.member.ReadLocal(lead, func(l *Locks) { measured = l.Measured }); err != nil {
+		return err
+	}
+	c := Command{Op: "tick"}
+	if measured || s.member.Version() >= 1 {
+		c.Elapsed = time.Since(start)
+	} else {
+		c.Now = time.Now().UTC()
+	}
+	_, err := s.member.Do(lead, c)
+	return err
+}
+
+// attempt applies a command once. One with an ID gets a deadline, because the network may deliver it
+// after the answer to a repetition has expired.
+func (s service) attempt(ctx context.Context, c Command) (uint64, error) {
+	if c.ID == "" {
+		return s.member.Do(ctx, c)
+	}
+	ctx, cancel := context.WithTimeout(ctx, attemptTime/2) // so that no client takes lateness for a refusal
+	defer cancel()
+	err := s.member.Read(ctx, func(l *Locks) {
+		if l.Measured {
+			c.Deadline = l.Now.Add(attemptTime)
+		}
+	})
+	if err != nil {
+		return 0, err
+	}
+	return s.member.Do(ctx, c)
 }
 
 // do applies a command. If an acquire is refused, do tries again whenever the lock is free, for the
@@ -54,7 +94,7 @@ func (s service) do(ctx context.Context, c Command, wait time.Duration) (uint64,
 	waiting, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for {
-		token, err := s.member.Do(ctx, c)
+		token, err := s.attempt(ctx, c)
 		if token != 0 || err != nil || c.Op != "acquire" || waiting.Err() != nil {
 			return token, err
 		}
@@ -69,18 +109,28 @@ func (s service) do(ctx context.Context, c Command, wait time.Duration) (uint64,
 
 func (s service) routes() *http.ServeMux {
 	mux := http.NewServeMux()
-	mux.HandleFunc("POST /locks/{name}/{op}", s.change)
+	var checked atomic.Bool
+	mux.HandleFunc("POST /locks/{name}/{op}", func(w http.ResponseWriter, r *http.Request) { s.change(w, r, &checked) })
 	mux.HandleFunc("GET /locks/{name}", s.holder)
 	// The port admits only holders of a certificate, or only this computer. So Authorize has nothing left to check.
 	mux.Handle("/raft/", admin.Handler(s.member, admin.Options{Authorize: func(*http.Request) error { return nil }, Restore: s.restore}))
 	return mux
 }
 
-func (s service) change(w http.ResponseWriter, r *http.Request) {
+// change serves a request. checked says that skipIfRecovered has succeeded in this process. That is
+// enough, because no process outlives a recovery.
+func (s service) change(w http.ResponseWriter, r *http.Request, checked *atomic.Bool) {
 	c, wait, err := parse(r)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
+	}
+	if !checked.Load() {
+		if err := s.skipIfRecovered(r.Context(), wait); err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
+		}
+		checked.Store(true)
 	}
 	token, err := s.do(r.Context(), c, wait)
 	switch {
@@ -132,14 +182,33 @@ func (s service) holder(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintln(w, token)
 }
 
-// restore replaces all locks. The backup does not know the tokens that were handed out after it. So
-// restore then skips to the time in microseconds, which no token has reached. Until it has answered,
-// keep the clients away.
+// skip moves the tokens to the time in microseconds. No token has reached that, unless this clock is
+// behind that of an earlier skip.
+func (s service) skip(ctx context.Context) error {
+	_, err := s.member.Do(ctx, Command{Op: "skip", Token: uint64(time.Now().UnixMicro())})
+	return err
+}
+
+// skipIfRecovered skips the tokens that only the lost members of a recovered cluster knew.
+func (s service) skipIfRecovered(ctx context.Context, wait time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, wait+requestTime)
+	defer cancel()
+	if err := s.member.Read(ctx, func(*Locks) {}); err != nil { // a new member must join first
+		return err
+	}
+	if len(s.member.Status().Formers) == 0 {
+		return nil
+	}
+	return s.skip(ctx)
+}
+
+// restore replaces all locks, and skips the tokens that were handed out after the backup. Until it has
+// answered, keep the clients away.
 func (s service) restore(ctx context.Context, _ uint64, backup io.Reader) error {
 	if err := s.member.Restore(ctx, backup, NewLocks()); err != nil {
 		return err
 	}
-	if _, err := s.member.Do(ctx, Command{Op: "skip", Token: uint64(time.Now().UnixMicro())}); err != nil {
+	if err := s.skip(ctx); err != nil {
 		return fmt.Errorf("the backup was restored, but advancing the token counter failed, "+
 			"so lock tokens may repeat: restore again (%v): %w", err, replica.ErrUnknownOutcome)
 	}

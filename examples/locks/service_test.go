@@ -21,16 +21,27 @@ import (
 // cluster is three services on a network in memory.
 type cluster struct {
 	*rafttest.Cluster[*Locks, Command, uint64]
-	t *testing.T
+	t      *testing.T
+	routes map[uint64]http.Handler
 }
 
+func quiet(cfg *replica.Config) { cfg.Logger = slog.New(slog.DiscardHandler) }
+
+func thisVersion(cfg *replica.Config) { cfg.Version = version }
+
 func newCluster(t *testing.T) cluster {
-	quiet := func(cfg *replica.Config) { cfg.Logger = slog.New(slog.DiscardHandler) }
-	c := cluster{rafttest.NewCluster(t, 3, func(string) *Locks { return NewLocks() }, quiet), t}
+	c := cluster{rafttest.NewCluster(t, 3, func(string) *Locks { return NewLocks() }, quiet, thisVersion), t, map[uint64]http.Handler{}}
 	for id := range uint64(3) {
-		go service{c.Member(id + 1)}.keepTime(t.Context())
+		c.serve(id + 1)
 	}
 	return c
+}
+
+// serve runs the service on a member that has just started.
+func (c cluster) serve(id uint64) {
+	s := service{c.Member(id)}
+	c.routes[id] = s.routes()
+	go s.keepTime(c.t.Context())
 }
 
 // ask sends a request such as "GET /raft/backup" to a member.
@@ -38,7 +49,7 @@ func (c cluster) ask(id uint64, request, key string, body io.Reader) (status int
 	method, target, _ := strings.Cut(request, " ")
 	r, w := httptest.NewRequestWithContext(c.t.Context(), method, "http://localhost"+target, body), httptest.NewRecorder()
 	r.Header.Set("Idempotency-Key", key)
-	service{c.Member(id)}.routes().ServeHTTP(w, r)
+	c.routes[id].ServeHTTP(w, r)
 	return w.Code, w.Body.String()
 }
 
@@ -61,7 +72,7 @@ func TestLeaseExpiresUnderTheNextLeader(t *testing.T) {
 		status, _ := c.ask(other, "POST /locks/a/acquire?wait=2s", "", nil)
 		assert.Equal(t, http.StatusConflict, status)
 		assert.Greater(t, c.token(other, "POST /locks/a/acquire?wait=1m", ""), first)
-		assert.WithinRange(t, time.Now(), start.Add(5*time.Second), start.Add(5*time.Second+2*tickTime))
+		assert.WithinRange(t, time.Now(), start.Add(5*time.Second), start.Add(7*time.Second), "the election comes on top")
 		status, _ = c.ask(leader, "GET /locks/a", "", nil)
 		assert.Equal(t, http.StatusServiceUnavailable, status)
 	})
@@ -107,6 +118,56 @@ func TestTokensGrowAfterARestore(t *testing.T) {
 			assert.Equal(t, held, c.token(2, "GET /locks/a", ""))
 			assert.Greater(t, c.token(3, "POST /locks/b/acquire?ttl=1s", ""), last)
 			last = c.token(3, "POST /locks/b/acquire?wait=2s", "") // the clock still runs
+		}
+	})
+}
+
+func TestTokensGrowAfterARecovery(t *testing.T) {
+	for name, asked := range map[string]uint64{"on the survivor": 1, "on a new member": 4} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t)
+				held := c.token(1, "POST /locks/a/acquire?ttl=1h", "")
+				assert.Less(t, held, uint64(100), "an ordinary start skips nothing")
+				c.Crash(1)
+				time.Sleep(time.Minute)
+				last := c.token(2, "POST /locks/b/acquire?ttl=1h", "")
+				c.Wipe(2)
+				c.Wipe(3)
+				_, err := replica.Recover(c.Dir(1))
+				require.NoError(t, err)
+				for _, id := range []uint64{1, 4} {
+					c.Start(id)
+					c.serve(id)
+				}
+				go func() { assert.NoError(t, c.Member(1).Add(t.Context(), 4, c.Address(4), replica.NonVoter)) }()
+				assert.Greater(t, c.token(asked, "POST /locks/b/acquire?ttl=1s", ""), last)
+				assert.Equal(t, held, c.token(4, "GET /locks/a", ""))
+				c.token(asked, "POST /locks/b/acquire?wait=2s", "") // the clock still runs
+			})
+		})
+	}
+}
+
+func TestLateAttemptTakesNoLock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		time.Sleep(2 * time.Second)
+		m := c.Member(1)
+		request := Command{Op: "acquire", ID: "x", Name: "a", TTL: time.Second}
+		before := m.Seen()
+		_, err := service{m}.attempt(t.Context(), request)
+		require.NoError(t, err)
+		for logged, err := range m.Commands(t.Context(), before) {
+			require.NoError(t, err)
+			if request = logged.Command; request.ID == "x" {
+				break
+			}
+		}
+		for _, command := range []Command{elapse(1), elapse(time.Hour), request} { // the answer expires, and a copy arrives
+			token, err := m.Do(t.Context(), command)
+			require.NoError(t, err)
+			assert.Zero(t, token)
 		}
 	})
 }
