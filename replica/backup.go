@@ -24,7 +24,8 @@ func (m *Member[M, C, R]) Backup(ctx context.Context, w io.Writer) error {
 
 // Restore replaces the state of all members with the contents of r. r holds either a backup of any cluster, or a
 // raw snapshot as written by Machine.Snapshot. The membership does not change. Contexts returned by
-// [Member.Leading] are cancelled.
+// [Member.Leading] are cancelled. For what to do before and after a restore, see
+// https://github.com/raft/raft/blob/main/docs/operate/restore-checklist.md.
 //
 // Restore first validates the input by loading all of it into scratch, so invalid input changes nothing. scratch
 // must be a new state machine; the caller owns it again after the call. Restore then replicates the state through

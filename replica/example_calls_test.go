@@ -264,6 +264,9 @@ func ExampleHost_Remove() {
 
 	check(stays.Remove(ctx, 2))
 	<-leaves.Done()
+	if err := leaves.Err(); !errors.Is(err, replica.ErrRemoved) {
+		log.Fatal("the group may still need this member's data: ", err)
+	}
 	check(second.Remove(7))
 
 	returns := must(replica.Start(ctx, second, replica.Group{ID: 7, Join: true}, Counters{}))

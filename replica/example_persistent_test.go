@@ -21,8 +21,9 @@ type Set struct{ Key, Value string }
 // Registry is a state machine with its state in a file. A real one would write changes to a
 // database.
 type Registry struct {
-	path  string
-	state registryState
+	path    string
+	state   registryState
+	syncErr error
 }
 
 type registryState struct {
@@ -74,13 +75,17 @@ func writeSynced(path string, data []byte) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// Sync makes the last rename durable. Commit has synced the content.
+// Sync makes the last rename durable. Commit has synced the content. After a failed sync, the next
+// may succeed without writing anything, so the failure must last.
 func (r *Registry) Sync() error {
 	dir, err := os.Open(filepath.Dir(r.path))
 	if err != nil {
 		return err
 	}
-	return errors.Join(dir.Sync(), dir.Close())
+	if r.syncErr == nil {
+		r.syncErr = dir.Sync()
+	}
+	return errors.Join(r.syncErr, dir.Close())
 }
 
 func (r *Registry) Snapshot() (func(io.Writer) error, error) {

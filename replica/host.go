@@ -41,7 +41,8 @@ type Group struct {
 	Members map[uint64]string
 
 	// Join makes this host wait to be added to the group, instead of bootstrapping it: see Config.Join. Set it when
-	// a group moves to this host, or back to it. If Config.Join is set, it applies to all groups.
+	// a group moves to this host, or back to it, and on the initial hosts after the group's first membership change.
+	// If Config.Join is set, it applies to all groups.
 	Join bool
 }
 
@@ -123,9 +124,10 @@ func (h *Host) Member(group uint64) AnyMember {
 }
 
 // Remove removes the data of a group from this host. Use it after the member has stopped with [ErrRemoved], or call
-// it on every host to delete the whole group. The group must not be running here. The host keeps the group's last
-// term and vote, so it can safely rejoin later: start the group with Group.Join, and call [Member.Add] on another
-// host. If the data was already removed, Remove returns nil.
+// it on every host to delete the whole group. A member that has stopped for another reason may hold the only copy.
+// The group must not be running here. The host keeps the group's last term and vote, so it can safely rejoin later:
+// start the group with Group.Join, and call [Member.Add] on another host. If the data was already removed, Remove
+// returns nil.
 //
 // The error matches:
 //   - [ErrClosed] if the host is closed;

@@ -20,13 +20,14 @@ import (
 //
 // The context is not a lease: another member may become leader before it is cancelled. To protect a side effect
 // outside the state machine, pass [Term] as a fencing token, and have the receiver reject terms lower than the
-// highest it has seen.
+// highest it has seen. Terms may be lower after [Recover], and after a restore into another cluster: see
+// https://github.com/raft/raft/blob/main/docs/program/leading.md.
 func (m *Member[M, C, R]) Leading(ctx context.Context) (context.Context, error) {
 	return m.member.Leading(ctx)
 }
 
 // Term returns the leader's Raft term from a context returned by [Member.Leading], or 0 for any other context. Each
-// new leader of a group has a higher term than the one before.
+// new leader of a group has a higher term than the one before, unless the group was recovered in between.
 func Term(ctx context.Context) uint64 { return host.Term(ctx) }
 
 // Changed returns a channel that is closed when this member next sees a leader change or a membership change. Call

@@ -45,7 +45,7 @@ type Machine[C, R any] interface {
 //
 // Commit makes the changes of Apply visible on disk, all at once. A crash may undo the latest
 // commits, but none that a Sync has made durable. If a crash undoes a commit, it also undoes all
-// later ones.
+// later ones. It must never undo only a part of a commit, as a power failure does to bbolt with NoSync.
 //
 // No read or Snapshot runs between Apply and the following Commit. If the database fails in Apply, save the error
 // and return it from Commit. That stops the member, unless the error reports corruption: see [Member.ReportDamage].
@@ -66,6 +66,9 @@ type Persistent interface {
 	// Sync makes all earlier calls of Commit durable, as fsync does. It is called before old entries are removed
 	// from the log. Other methods may run at the same time, except for Restore and the Commit calls just before and
 	// after it.
+	//
+	// Once an fsync has failed, every later Sync must fail too: the system may have dropped the data, and still let
+	// the next fsync succeed.
 	Sync() error
 }
 
@@ -94,7 +97,8 @@ type Previewer[C any] interface {
 type Position struct{ Index, Term uint64 }
 
 // Positioned is implemented by a Machine that needs the log index and term of its commands, for example as a
-// version or a fencing token. Positions start over if a backup is restored in another cluster.
+// version or a fencing token. Positions may repeat after [Recover], and after a restore into another cluster: see
+// https://github.com/raft/raft/blob/main/docs/program/calls.md#positions.
 type Positioned interface {
 	// At tells the state machine the log index and term of the next command. It is called before each Apply, with
 	// the same position on all members. It is also called before each Restore, with the position of that snapshot.

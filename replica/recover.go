@@ -19,7 +19,8 @@ type Recovery struct {
 // Recover makes a new cluster from one member's directory. Use it when a majority of the members is
 // lost for good. The member must not be running. Choose the member with the newest log: see Inspect
 // and [Status.CompareLog]. After Recover, open that member, and add new members. It may have a new
-// address in its Config. The new cluster has a new id.
+// address in its Config. The new cluster has a new id. A backup may be newer than the member, and log
+// indexes and terms may repeat: see https://github.com/raft/raft/blob/main/docs/operate/restore-checklist.md.
 //
 // Stop the other old members before you call Recover. If a majority of them still works, there will be two
 // clusters. The old members can never come back, because the recovered member refuses their connections. While they
