@@ -27,7 +27,7 @@ func newBolt(dir string) *BoltMachine {
 	if err != nil {
 		panic(err)
 	}
-	m.fsm.db.NoSync = true // simulated crashes spare the page cache
+	m.fsm.db.NoSync = true // only in a test, whose crashes spare the page cache
 	return m
 }
 

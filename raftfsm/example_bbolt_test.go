@@ -1,6 +1,8 @@
 package raftfsm_test
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -34,7 +36,7 @@ type BoltFSM struct {
 	db    *bbolt.DB
 	cache map[string]string // needs no lock if it is read inside Member.Read
 	tx    *bbolt.Tx         // the changes since the last Commit, or nil
-	err   error             // the first failure of the database
+	err   error             // the first failure of this member
 }
 
 // load fills the cache at start. The member neither restores nor replays the commands that the database already has.
@@ -73,6 +75,12 @@ func (f *BoltFSM) Apply(entry *raft.Log) any {
 	var command Put
 	if err := json.Unmarshal(entry.Data, &command); err != nil {
 		return err
+	}
+	strict := json.NewDecoder(bytes.NewReader(entry.Data))
+	strict.DisallowUnknownFields()
+	if err := strict.Decode(new(Put)); err != nil { // a later release may know the field, so this member must stop
+		f.err = cmp.Or(f.err, err)
+		return nil
 	}
 	if command.Key == "" || len(command.Key) > bbolt.MaxKeySize {
 		return errors.New("the key is empty or too long")
@@ -178,7 +186,8 @@ func (m *BoltMachine) Commit(index uint64) error {
 	return tx.Commit()
 }
 
-// Sync has nothing to do, because bbolt syncs each commit.
+// Sync has nothing to do, because bbolt syncs each commit. Never set NoSync: a power failure could
+// then keep a commit's checkpoint, and lose its values.
 func (*BoltMachine) Sync() error { return nil }
 
 // Close discards uncommitted changes. Call it after Member.Close.

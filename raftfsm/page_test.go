@@ -28,16 +28,25 @@ func join(ctx context.Context, m *Member, id uint64, address string) error {
 	if err := m.Read(ctx, func(*Machine) {}); err != nil { // brings Status up to date
 		return err
 	}
+	var former uint64
 	for _, known := range m.Status().Members {
-		if known.Address == address && known.ID != id { // the server has lost its disk
-			return m.Replace(ctx, known.ID, id, address)
+		if known.Address != address || known.ID == id {
+			continue
 		}
+		if known.Voter || known.NonVoter { // the server has lost its disk
+			former = known.ID
+		} else if err := m.Remove(ctx, known.ID); err != nil { // it lost its disk while it was being added
+			return err
+		}
+	}
+	if former != 0 {
+		return m.Replace(ctx, former, id, address)
 	}
 	return m.Add(ctx, id, address)
 }
 
-// nextNumber hands out a number that no other call gets. lead is a context of Member.Leading, and
-// only one goroutine uses it. After an error, call Leading again.
+// nextNumber hands out a number that no other call gets, until a restore or a recovery. lead is a
+// context of Member.Leading, and only one goroutine uses it. After an error, call Leading again.
 func nextNumber(lead context.Context, m *Member, s *store) (int, error) {
 	n, _ := strconv.Atoi(s.get("number")) // Leading has applied all earlier commands
 	_, err := m.Do(lead, NewCommand([]byte("number="+strconv.Itoa(n+1))))
