@@ -87,7 +87,7 @@ func (m *Member[M, C, R]) Add(ctx context.Context, id uint64, address string, op
 // If id is 0, Replace asks the host at address for its id, as Add does. If the old member is still running at that
 // address, Replace waits until the new member responds there instead.
 //
-// Replace fails if an earlier new member with the same address has not finished joining. Remove that one first.
+// Replace fails if a third member has the address, as after an unfinished replacement. Remove that member first.
 func (m *Member[M, C, R]) Replace(ctx context.Context, former, id uint64, address string, options ...ChangeOption) error {
 	return m.member.Replace(ctx, former, id, address, changeOptions(options))
 }
