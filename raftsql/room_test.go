@@ -16,6 +16,7 @@ import (
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftsql"
 	"github.com/raft/raft/raftsql/sqltest"
+	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
 
@@ -129,5 +130,34 @@ func TestLaggingMemberReturnsOnceTheDatabaseFits(t *testing.T) {
 		run(t, pool, "DELETE FROM chunks WHERE id >= 256; VACUUM")
 		time.Sleep(time.Minute)
 		assert.Equal(t, "1", query(t, c.members[2].SQL(), countChunks))
+	})
+}
+
+// The member's old database leaves no space for the snapshot of a smaller one.
+func TestRecipeReplaceAFullMember(t *testing.T) {
+	tier.Long(t)
+	synctest.Test(t, func(t *testing.T) {
+		c := newSizedCluster(t, [3]int64{1 << 30, 1 << 30, 48 * mib}, rafttest.Peers(3), func(cfg *replica.Config) { cfg.SnapshotBytes = mib })
+		pool := c.members[0].SQL()
+		for i := range 36 {
+			run(t, pool, putChunks(i, 1, 0))
+			time.Sleep(time.Second)
+		}
+		require.Equal(t, "36", query(t, c.members[2].SQL(), countChunks))
+		c.kill(2)
+		run(t, pool, "DELETE FROM chunks; VACUUM")
+		for i := range 16 {
+			run(t, pool, putChunks(i, 1, 1))
+			time.Sleep(time.Second)
+		}
+		c.start(2)
+		require.ErrorIs(t, try(soon(t), c.members[2].SQL(), countChunks), replica.ErrFull)
+
+		c.Wipe(3)
+		d := &c.disks[2]
+		d.FS = c.Disk(3)
+		d.Fault, d.Capacity = d.fault, 48*mib
+		c.start(2)
+		assert.Equal(t, "16", query(t, c.members[2].SQL(), countChunks))
 	})
 }

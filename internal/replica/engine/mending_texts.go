@@ -40,7 +40,8 @@ func (f *flaw) explain() string {
 		return fmt.Sprintf("%s cannot be read (%v), so calls that need it fail: check its disk", phrase.Flawed, f.cause)
 	}
 	return fmt.Sprintf("%s is corrupt (%v), so calls that need it fail until another member can supply an intact snapshot: "+
-		"check this member's disk, and start the other members. If no member is intact, restore a backup; or, "+
+		"check this member's disk, and start the other members. If no member is intact, restore a backup "+
+		"(in a new cluster, unless a majority of the members is still ready); or, "+
 		"to keep the writes made since the backup, %s", phrase.Flawed, f.cause, salvage)
 }
 

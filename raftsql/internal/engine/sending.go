@@ -80,7 +80,11 @@ func (e *Engine) sendChange(m turn.Message) {
 	var parts []future
 	keys := m.Batch.EncodeKeys()
 	progress := e.NewProgress("replicating a large database change to the other members")
-	err := pages.Diff(m.Batch.From, m.Batch.To, m.Op.Encode(), pages.PartSize, func(part []byte, last bool) error {
+	diff := pages.Diff
+	if m.Batch.Restores() { // any member may have bad blocks, even ones that it has not found yet
+		diff = pages.DiffBlocks
+	}
+	err := diff(m.Batch.From, m.Batch.To, m.Op.Encode(), pages.PartSize, func(part []byte, last bool) error {
 		if len(parts) == mostParts {
 			if err := outcome(parts[0]); err != nil {
 				return err

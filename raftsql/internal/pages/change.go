@@ -52,8 +52,18 @@ func decodePart(b []byte) (part, error) {
 // Diff calls emit with each part of the change from one version to another. Each begins with a copy of the prefix, and
 // is valid during that call. A block that cannot be read in the first version is sent whole.
 func Diff(from, to *View, prefix []byte, partSize int, emit func(part []byte, last bool) error) error {
+	return differ{from: from, to: to, overwrites: true}.emitParts(prefix, partSize, emit)
+}
+
+// DiffBlocks is like Diff, but sends each changed block whole. So a receiver need not read its own copy of that block,
+// which may be corrupt.
+func DiffBlocks(from, to *View, prefix []byte, partSize int, emit func(part []byte, last bool) error) error {
+	return differ{from: from, to: to, overwrites: true, whole: true}.emitParts(prefix, partSize, emit)
+}
+
+func (d differ) emitParts(prefix []byte, partSize int, emit func(part []byte, last bool) error) error {
 	b := append(make([]byte, 0, 1024), prefix...)
-	for d := (differ{from: from, to: to, overwrites: true}); !d.done; {
+	for !d.done {
 		var err error
 		if b, err = d.appendPart(b[:len(prefix)], partSize); err != nil {
 			return err
@@ -73,6 +83,8 @@ type differ struct {
 	done     bool
 	// overwrites says that a flaw in `from` is no error. The parts then depend on whether it lasts.
 	overwrites bool
+	// whole sends each changed block in full.
+	whole bool
 }
 
 func (d *differ) appendPart(b []byte, partSize int) ([]byte, error) {
@@ -87,20 +99,23 @@ func (d *differ) appendPart(b []byte, partSize int) ([]byte, error) {
 		if err := to.read(n, &after); err != nil {
 			return nil, err
 		}
-		if err := from.read(n, &before); d.overwrites && IsFlaw(err) {
-			for i := range before {
-				before[i] = ^after[i]
-			}
-		} else if err != nil {
+		err := from.read(n, &before)
+		flawed := d.overwrites && IsFlaw(err)
+		if err != nil && !flawed {
 			return nil, err
 		}
-		if before == after {
+		if !flawed && before == after {
 			continue
 		}
 		if len(b)-headEnd >= partSize {
 			d.block = n
 			d.number = d.number + 1
 			return b, nil
+		}
+		if flawed || d.whole { // one run covers the block if all bytes differ
+			for i := range before {
+				before[i] = ^after[i]
+			}
 		}
 		b = appendRuns(le.AppendUint32(le.AppendUint32(b, uint32(n)), after.sum()), &before, &after)
 	}

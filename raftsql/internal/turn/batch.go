@@ -47,6 +47,9 @@ const (
 	mostUnsent = 16 << 20
 )
 
+// Restores reports whether one of its transactions replaces the database.
+func (b *Batch) Restores() bool { return b.op.Lock == restores }
+
 func (b *Batch) finish(err error) {
 	b.From.Release()
 	b.To.Release()

@@ -1,0 +1,97 @@
+package raftsql_test
+
+import (
+	"fmt"
+	"io"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/testing/tier"
+	"github.com/raft/raft/raftsql"
+	"github.com/raft/raft/raftsql/sqltest"
+	"github.com/raft/raft/replica"
+)
+
+const (
+	threeTables = `CREATE TABLE t1 AS SELECT upper('mark1') word, 5 n; CREATE TABLE t2 AS SELECT upper('mark2') word, 5 n;
+		CREATE TABLE t3 AS SELECT upper('mark3') word, 5 n; CREATE TABLE bulk (body)`
+	raiseThree = "UPDATE t1 SET n = 6; UPDATE t2 SET n = 6; UPDATE t3 SET n = 6"
+	sumOfThree = "SELECT t1.n + t2.n + t3.n FROM t1, t2, t3"
+)
+
+// spoilEach gives member i a bad block in the table ti, which it has not found yet. It returns a backup from before the
+// script. At full size, that is larger than what an unfit member accepts.
+func spoilEach(t *testing.T, script string) (*sqltest.Cluster, io.Reader) {
+	c := sqltest.NewCluster(t, 3, raftsql.New(threeTables))
+	saved := edited(t, backup(t, c.DB(1)).Bytes(), fmt.Sprintf("INSERT INTO bulk VALUES (randomblob(%d))", tier.Size(1000, 19*mib)))
+	run(t, c.DB(1).SQL(), script)
+	time.Sleep(3 * time.Second) // each member now pauses its background check
+	for id := uint64(1); id <= 3; id++ {
+		require.NoError(t, c.DB(id).Member().Snapshot(soon(t)))
+		require.NoError(t, spoil("blocks-1", fmt.Sprint("MARK", id), "wrong")(c.Dir(id)))
+	}
+	return c, saved
+}
+
+func TestRestoreOverwritesDifferentBadBlocks(t *testing.T) {
+	tier.Slow(t)
+	const untilFound = 30 * time.Second
+	for name, tt := range map[string]struct {
+		since string // the backup
+		wait  time.Duration
+		unfit bool // member 3
+		// overwritten says that the restore itself replaces the bad block of member 2, which needs no snapshot then.
+		overwritten bool
+	}{
+		"not found yet":              {since: raiseThree, overwritten: true},
+		"found":                      {since: raiseThree, wait: untilFound, overwritten: true},
+		"unchanged since the backup": {since: "SELECT 1", wait: untilFound},
+		"one member is unfit":        {since: raiseThree, wait: untilFound, unfit: true, overwritten: true},
+	} {
+		for leader := uint64(1); leader <= 2; leader++ {
+			t.Run(fmt.Sprintf("%s, leader %d", name, leader), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c, saved := spoilEach(t, tt.since)
+					require.NoError(t, c.DB(1).Member().Lead(soon(t), leader))
+					time.Sleep(tt.wait)
+					if tt.unfit {
+						run(t, c.DB(1).SQL(), "UPDATE t3 SET n = 7")
+						time.Sleep(time.Second)
+					}
+					require.Equal(t, tt.wait > 0, len(c.DB(1).Member().Status().Warnings) > 0)
+					require.Equal(t, tt.unfit, c.DB(3).Member().Status().Unready != "")
+
+					require.NoError(t, c.DB(1).Restore(soon(t), saved))
+					run(t, c.DB(1).SQL(), "INSERT INTO bulk VALUES (1)")
+					time.Sleep(untilFound)
+					for id := uint64(1); id <= 3; id++ {
+						require.Equal(t, "15", query(t, c.DB(id).SQL(), sumOfThree))
+						require.Empty(t, c.DB(id).Member().Status().Warnings)
+					}
+					require.Equal(t, tt.overwritten, c.DB(2).Member().Metrics().SnapshotsReceived == 0)
+					require.NoError(t, c.DB(1).Member().Verify(soon(t)))
+				})
+			})
+		}
+	}
+}
+
+func TestUnfitMajorityIsToldToRestoreInANewCluster(t *testing.T) {
+	tier.Slow(t)
+	synctest.Test(t, func(t *testing.T) {
+		c, saved := spoilEach(t, raiseThree)
+		time.Sleep(30 * time.Second)
+		run(t, c.DB(1).SQL(), "BEGIN; UPDATE t2 SET n = 7; UPDATE t3 SET n = 7; COMMIT")
+		time.Sleep(10 * time.Second)
+		require.Contains(t, fmt.Sprint(c.DB(1).Member().Status().Warnings), "in a new cluster, unless a majority of the members is still ready")
+		for id := uint64(2); id <= 3; id++ {
+			s := c.DB(id).Member().Status()
+			require.NotEmpty(t, s.Unready)
+			require.Contains(t, fmt.Sprint(s.Unready, s.Warnings), "restore a backup in a new cluster")
+		}
+		require.ErrorIs(t, c.DB(2).Restore(within(t, 10*time.Second), saved), replica.ErrNoEffect)
+	})
+}
