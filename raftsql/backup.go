@@ -26,8 +26,13 @@ import (
 // did not write the file, Restore infers which migrations it has already run from the names of its tables, columns and
 // indexes, but not from types or constraints.
 //
-// If the file holds times in another driver's format, select that format with [App.WriteTimes]. Otherwise Restore fails
-// if the App has migrations, and logs a warning if it has none.
+// A backup may have run more migrations than the App has, for example after you have rolled back a release. Restore fails
+// if a migration of the backup differs from the App's migration with the same number.
+//
+// If a file from another driver holds times, select their format with [App.WriteTimes]. Otherwise Restore fails if the
+// App has migrations, and logs a warning if it has none.
+//
+// See the checklist in https://github.com/raft/raft/blob/main/docs/operate/restore-checklist.md.
 func (db *DB) Restore(ctx context.Context, r io.Reader) error {
 	err := db.restore(ctx, r)
 	if err == nil || errors.Is(err, replica.ErrUnknownOutcome) {
@@ -83,6 +88,9 @@ func (db *DB) check(tx *sql.Tx, sealed bool) error {
 	}
 	if timesAreKnown := sealed || db.config.Times != ""; timesAreKnown {
 		return nil
+	}
+	if isEditedBackup, err := schema.HasTable(tx, "raftsql_migrations"); isEditedBackup || err != nil {
+		return err
 	}
 	other, err := schema.OtherTimes(tx)
 	if other != "" && len(db.migrations()) > 0 {

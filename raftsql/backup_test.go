@@ -79,11 +79,11 @@ func TestRestoreRefusesBadInput(t *testing.T) {
 			"database is corrupt":     bytes.NewReader(bytes.Replace(plain, []byte("own"), []byte("now"), 1)),
 			"may hold changes":        edited(t, plain, "PRAGMA journal_mode = WAL; DELETE FROM notes"),
 			"no tables":               io.MultiReader(edited(t, nil, "PRAGMA journal_mode = WAL;"+oneNote)),
-			"newer schema":            edited(t, good, "INSERT INTO raftsql_migrations VALUES (2, '')"),
 			"was edited":              edited(t, good, "UPDATE raftsql_migrations SET text = ''"),
 			"lacks column notes.body": edited(t, nil, "CREATE TABLE notes (other)"),
 		}
 		if _, hasCalls := c.(*formerCluster); hasCalls {
+			inputs["newer schema"] = edited(t, good, "INSERT INTO raftsql_migrations VALUES (2, '')")
 			inputs["newer version"] = edited(t, good, "UPDATE raftsql_state SET format = 2")
 			inputs["2^63-1"] = edited(t, plain, "UPDATE notes SET id = 9223372036854775807")
 		} else {

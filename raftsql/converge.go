@@ -57,6 +57,10 @@ func (db paged) checkLocally(ctx context.Context) error {
 	if pages.IsFlaw(err) { // the member must run to get another state
 		return nil
 	}
+	if _, edited := errors.AsType[schema.EditedError](err); edited { // this member's copy may be older than a restore
+		return fmt.Errorf("%w. If a restore has undone that migration, start this member with a release that lacks it, "+
+			"and upgrade it when it is ready", err)
+	}
 	return err
 }
 

@@ -20,16 +20,13 @@ const sayVersion = "To declare that the database has run the first N migrations,
 	"and restore the copy: CREATE TABLE raftsql_version AS SELECT N"
 
 // Adopt gives a file all migrations. model is an empty database, in which it finds out what they make.
+// The file may have run further migrations, like the database of a program that was rolled back.
 func (m Migrations) Adopt(ctx context.Context, file, model *driver.Pool) error {
 	err := file.Run(ctx, driver.Migration, func(tx *sql.Tx, _ time.Time) error {
 		if _, err := tx.Exec(DropFormer); err != nil || len(m) == 0 {
 			return err
 		}
-		switch done, err := m.done(tx); {
-		case done > len(m):
-			return fmt.Errorf("the database has a newer schema: it has run %d migrations, but this application has only %d. "+
-				"Restore it with a newer version of the application", done, len(m))
-		case err != nil || done > 0:
+		if done, err := m.done(tx); err != nil || done > 0 {
 			return err
 		}
 		return m.adoptPlain(tx, m.versions(ctx, model))

@@ -35,14 +35,17 @@ func Up(migration string) string {
 	return up.String()
 }
 
+// EditedError is the error of RequireSame.
+type EditedError struct{ error }
+
 // RequireSame returns an error if a migration was edited. It ignores white space, which editors and git may change.
 func RequireSame(number int, done, given string) error {
 	plain := func(text string) string { return strings.Join(strings.Fields(strings.TrimPrefix(text, "\ufeff")), " ") }
 	if plain(done) == plain(given) {
 		return nil
 	}
-	return fmt.Errorf("raftsql: migration %d was edited: the database has run %.300q, but the program has %.300q. Put the former text back, and append a new migration",
-		number, plain(done), plain(given))
+	return EditedError{fmt.Errorf("raftsql: migration %d was edited: the database has run %.300q, but the program has %.300q. Put the former text back, and append a new migration",
+		number, plain(done), plain(given))}
 }
 
 // column returns the only column of all rows.
