@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	"github.com/ncruces/go-sqlite3"
 
@@ -25,6 +26,8 @@ import (
 type Options struct {
 	// Progress gets the bytes of all blocks written so far. The log may change a block many times.
 	Progress func(written int64)
+	// LastTransaction gets the time of the last transaction that Run has exported, if that is known.
+	LastTransaction func(time.Time)
 	// Context makes the export fail when it ends.
 	Context context.Context
 }
@@ -56,7 +59,11 @@ func (o Options) writeStored(t *target, dir string, stored *replica.Stored) erro
 	}
 	return o.writeSealed(t, func(flat *pages.Flat) error {
 		s := &state{dir: filepath.Join(dir, "sqlite"), out: t.out, flat: flat}
-		return s.build(stored)
+		err := s.build(stored)
+		if last := s.lastTransaction(); err == nil && !last.IsZero() && o.LastTransaction != nil {
+			o.LastTransaction(last)
+		}
+		return err
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"math"
 	"os"
+	"time"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/raftsql/internal/engine"
@@ -75,6 +76,14 @@ func (s *state) build(stored *replica.Stored) error {
 		return err
 	}
 	return s.copyCheckpoint()
+}
+
+// lastTransaction returns the zero time if that is not known.
+func (s *state) lastTransaction() time.Time {
+	if s.Clock == 0 {
+		return time.Time{}
+	}
+	return time.Unix(0, s.Clock).UTC()
 }
 
 func (s *state) checkSkipped() error {

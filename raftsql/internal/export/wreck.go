@@ -12,7 +12,6 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
-	"time"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/raftlog"
@@ -152,7 +151,7 @@ func (w *wreck) begin(source *pages.FlatSource) error {
 // It returns why the state may be incomplete.
 func (w *wreck) replay() error {
 	w.Index = w.state.Index
-	w.noteTime()
+	w.Time = w.state.lastTransaction()
 	if w.noLog != nil {
 		return w.noLog
 	}
@@ -163,7 +162,7 @@ func (w *wreck) replay() error {
 
 func (w *wreck) restore(r io.Reader) error {
 	w.failure = w.state.restore(r)
-	w.noteTime()
+	w.Time = w.state.lastTransaction()
 	return w.failure
 }
 
@@ -172,17 +171,10 @@ func (w *wreck) apply(data []byte) error {
 	err := w.state.apply(data)
 	if w.version() != before {
 		w.changed = w.log.Reached() + 1
-		w.noteTime()
+		w.Time = w.state.lastTransaction()
 	}
 	w.failure = cmp.Or(err, w.ctx.Err())
 	return w.failure
-}
-
-func (w *wreck) noteTime() {
-	w.Time = time.Time{}
-	if w.state.Clock != 0 {
-		w.Time = time.Unix(0, w.state.Clock).UTC()
-	}
 }
 
 // applied returns the index in the commit mark, or 0 if that is lost.

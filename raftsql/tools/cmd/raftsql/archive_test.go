@@ -20,6 +20,7 @@ import (
 	"github.com/raft/raft/raftsql/internal/export"
 	"github.com/raft/raft/raftsql/internal/history"
 	"github.com/raft/raft/raftsql/sqltest"
+	"github.com/raft/raft/replica"
 )
 
 // withArchive runs a test beside the archive "store", which has a piece for each of three rows.
@@ -102,6 +103,41 @@ func TestArchiveChainCanBeNamed(t *testing.T) {
 	})
 }
 
+// Member 3 lacks a write, and becomes the new cluster.
+func TestRecipesExtractWritesLostInARecovery(t *testing.T) {
+	t.Chdir(t.TempDir())
+	synctest.Test(t, func(t *testing.T) {
+		c, u := sqltest.NewCluster(t, 3, raftsql.New("CREATE TABLE notes (body)")), user{t: t}
+		archiveAndWrite := func(db *raftsql.DB, row string) {
+			go archive.Run(t.Context(), db, archive.Dir("store"), archive.Options{})
+			time.Sleep(5 * time.Second)
+			_, err := db.SQL().Exec("INSERT INTO notes VALUES (?)", row)
+			require.NoError(t, err)
+			time.Sleep(5 * time.Second)
+		}
+		extracted := func(file, flags string) []string {
+			u.expect(0, "archive extract store "+file+flags)
+			data, err := os.ReadFile(file)
+			require.NoError(t, err)
+			return regexp.MustCompile(`row-\d`).FindAllString(string(data), -1)
+		}
+		time.Sleep(time.Second)
+		require.NoError(t, c.Stop(3))
+		archiveAndWrite(c.DB(1), "row-1")
+		c.Crash(1)
+		c.Crash(2)
+		_, err := replica.Recover(c.Dir(3))
+		require.NoError(t, err)
+		archiveAndWrite(c.Start(3), "row-2")
+		require.NoError(t, c.Stop(3))
+		time.Sleep(5 * time.Second)
+
+		require.Equal(t, []string{"row-2"}, extracted("newest.db", ""))
+		span := regexp.MustCompile(`span +\S+ +(\S+) .*000001-`).FindStringSubmatch(u.expect(0, "archive list store"))
+		require.Equal(t, []string{"row-1"}, extracted("lost.db", " --at "+span[1]))
+	})
+}
+
 func requireOnly(t *testing.T, name string) {
 	names, err := filepath.Glob("*")
 	require.NoError(t, err)
@@ -160,6 +196,7 @@ func TestExportSalvages(t *testing.T) {
 	unpackMember(t)
 	u := user{t: t}
 	u.expect(0, "export data whole.db --salvage", "Wrote whole.db")
+	u.expect(0, "export data plain.db", "^Wrote plain.db.\n", "is from 2026-")
 	blocks, err := os.ReadFile("data/sqlite/blocks-1")
 	require.NoError(t, err)
 	require.NoError(t, os.CopyFS("other", os.DirFS("data")))

@@ -21,6 +21,8 @@ If the salvaged file may be incomplete or wrong, the exit status is 4`
 
 const tryArchive = `If you have an archive, "raftsql archive extract" may recover more data.`
 
+const lastTransaction = "The file's last transaction is from %s.\n"
+
 var errNoFile = errors.New("interrupted: no file was written")
 
 func (s *session) export(ctx context.Context, args []string) error {
@@ -32,7 +34,8 @@ func (s *session) export(ctx context.Context, args []string) error {
 		return cli.Usagef("%s is a directory: the second argument names the new SQLite file", file)
 	}
 	progress := s.countBytes("wrote")
-	options := export.Options{Context: ctx, Progress: progress.Set}
+	var last time.Time
+	options := export.Options{Context: ctx, Progress: progress.Set, LastTransaction: func(t time.Time) { last = t }}
 	var report *export.Report
 	var err error
 	if s.salvage {
@@ -50,6 +53,9 @@ func (s *session) export(ctx context.Context, args []string) error {
 		return s.printSalvage(file, report)
 	}
 	s.Printf("Wrote %s.\n", file)
+	if !last.IsZero() {
+		s.Notef(lastTransaction, last.Format(time.RFC3339Nano))
+	}
 	return nil
 }
 
@@ -66,7 +72,7 @@ func (s *session) printSalvage(file string, r *export.Report) error {
 		s.Printf("The exported file includes changes up to entry %d of the Raft log.\n", r.Index)
 	}
 	if !r.Time.IsZero() {
-		s.Printf("The file's last transaction is from %s.\n", r.Time.Format(time.RFC3339Nano))
+		s.Printf(lastTransaction, r.Time.Format(time.RFC3339Nano))
 	}
 	for _, sentence := range append(r.Notes, r.Doubts...) {
 		s.Printf("%s\n", sentence)
