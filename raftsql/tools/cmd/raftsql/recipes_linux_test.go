@@ -16,7 +16,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/ci"
 	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftsql/tools/internal/s3test"
@@ -41,12 +40,12 @@ func install(t *testing.T, store string) {
 }
 
 func followRecipes(t *testing.T, store string) {
-	undo, rebuild := recipe(t, "Undo a wrong DELETE", 3), recipe(t, "Rebuild a lost cluster", 2)
-	rehearse := recipe(t, "Rehearse a rebuild", 1)
+	undo, rebuild := recipe(t, archivePage, "Undo a wrong DELETE", 3), recipe(t, archivePage, "Rebuild a lost cluster", 2)
+	rehearse := recipe(t, archivePage, "Rehearse a rebuild", 1)
 	install(t, store)
 	const all = "SELECT group_concat(body, '') FROM notes"
 
-	query, stop := startProcesses(t, "RAFTCTL_URL", store)
+	query, stop, _ := startProcesses(t, "RAFTCTL_URL", store)
 	paste(t, "raftctl status --wait 1m")
 	awaitOutput(t, undo[0], "span")
 	query("INSERT INTO notes VALUES ('a'), ('b') RETURNING 1")
@@ -60,7 +59,7 @@ func followRecipes(t *testing.T, store string) {
 
 	query("INSERT INTO notes VALUES (1), (2), (3), (4) RETURNING 1")
 	awaitOutput(t, undo[0], "notes: 4")
-	trial, stopTrial := startProcesses(t, "TRIAL", store+"-trial")
+	trial, stopTrial, _ := startProcesses(t, "TRIAL", store+"-trial")
 	paste(t, rehearse[0])
 	require.Equal(t, "abc1234", trial(all))
 	trial("INSERT INTO notes VALUES ('trial') RETURNING 1")
@@ -71,22 +70,20 @@ func followRecipes(t *testing.T, store string) {
 	awaitOutput(t, undo[0], "notes: 5")
 	stop(os.Kill)
 	paste(t, rebuild[0])
-	query, stop = startProcesses(t, "RAFTCTL_URL", store)
+	query, stop, _ = startProcesses(t, "RAFTCTL_URL", store)
 	paste(t, rebuild[1])
 	require.Equal(t, "abc123456789", query(all))
 	awaitOutput(t, `raftsql archive check "$STORE"`, `(?s)000001-.*000002-.*intact`)
 
 	query("INSERT INTO notes VALUES ('just before the shutdown') RETURNING 1")
 	stop(os.Interrupt)
-	paste(t, `raftsql archive extract "$STORE" last.db; grep -q 'just before the shutdown' last.db`)
+	paste(t, `raftsql archive extract "$STORE" last.db && grep -q 'just before the shutdown' last.db`)
 }
 
 func TestRecipesKeepLaterWrites(t *testing.T) {
 	tier.Long(t)
-	if _, err := exec.LookPath("sqlite3"); err != nil {
-		ci.Missing(t, "sqlite3 is not installed")
-	}
-	undo, keep := recipe(t, "Undo a wrong DELETE", 3), recipe(t, "Keep the later writes", 2)
+	requireSQLite(t)
+	undo, keep := recipe(t, archivePage, "Undo a wrong DELETE", 3), recipe(t, archivePage, "Keep the later writes", 2)
 	for _, tt := range []struct {
 		name, script string
 		bytesInRow   int
@@ -97,7 +94,7 @@ func TestRecipesKeepLaterWrites(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			store := t.TempDir()
 			install(t, store)
-			query, _ := startProcesses(t, "RAFTCTL_URL", store)
+			query, _, _ := startProcesses(t, "RAFTCTL_URL", store)
 			paste(t, "raftctl status --wait 1m")
 			awaitOutput(t, undo[0], "span")
 			for range 30 {
@@ -115,14 +112,16 @@ func TestRecipesKeepLaterWrites(t *testing.T) {
 			t.Setenv("BEFORE", awaitOutput(t, undo[0], `(\S+) +mails: (many|3,?000)`)[1])
 			paste(t, undo[1])
 
-			output, err := exec.CommandContext(t.Context(), "sh", "-c", tt.script).CombinedOutput()
+			output, err := tryPaste(t, tt.script)
 			require.Error(t, err, "a later row has the key of a lost one")
-			require.Contains(t, string(output), "UNIQUE")
+			require.Contains(t, output, "UNIQUE")
 			require.Equal(t, "2", query("SELECT count(*) FROM mails"))
 
 			query("UPDATE mails SET id = 4000 WHERE id = 2000 RETURNING 1")
-			paste(t, "rm -f present.db")
 			paste(t, tt.script)
+			require.Equal(t, lost, query(ofAnn))
+			_, err = tryPaste(t, tt.script)
+			require.Error(t, err, "a second run")
 			require.Equal(t, lost, query(ofAnn))
 			require.Equal(t, "changed,new", query("SELECT group_concat(body) FROM mails WHERE owner = 'bob'"))
 		})
@@ -132,20 +131,22 @@ func TestRecipesKeepLaterWrites(t *testing.T) {
 func TestRecipesRunTheFirstExample(t *testing.T) {
 	program, err := os.ReadFile("testdata/member/main.go")
 	require.NoError(t, err)
-	example := regexp.MustCompile("```go\nstore := .*\n([^`]+)").FindStringSubmatch(manual(t))
+	example := regexp.MustCompile("```go\nstore := .*\n([^`]+)").FindStringSubmatch(manual(t, archivePage))
 	require.NotNil(t, example)
 	require.Contains(t, strings.ReplaceAll(string(program), "\n\t", "\n"), example[1])
 }
 
-func manual(t *testing.T) string {
-	page, err := os.ReadFile("../../../../docs/operate/sql-archive.md")
+const archivePage = "sql-archive.md"
+
+func manual(t *testing.T, name string) string {
+	page, err := os.ReadFile("../../../../docs/operate/" + name)
 	require.NoError(t, err)
 	return string(page)
 }
 
 // recipe returns the commands below a heading of the manual, by step.
-func recipe(t *testing.T, heading string, count int) (steps []string) {
-	_, section, _ := strings.Cut(manual(t), "\n## "+heading+"\n")
+func recipe(t *testing.T, page, heading string, count int) (steps []string) {
+	_, section, _ := strings.Cut(manual(t, page), "# "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1) {
 		steps = append(steps, strings.ReplaceAll(m[1], " restore ", " restore --yes ")) // a person types that
@@ -154,31 +155,59 @@ func recipe(t *testing.T, heading string, count int) (steps []string) {
 	return steps
 }
 
-func paste(t *testing.T, script string) {
-	output, err := exec.CommandContext(t.Context(), "sh", "-ec", script).CombinedOutput()
+var assignment = regexp.MustCompile(`(?m)^ *([A-Z]+)=`)
+
+// tryPaste runs a script as an operator's shell does: it goes on after an error, and keeps its variables.
+func tryPaste(t *testing.T, script string) (string, error) {
+	dir := t.TempDir()
+	var names []string
+	save := ":"
+	for _, m := range assignment.FindAllStringSubmatch(script, -1) {
+		names = append(names, m[1])
+		save += fmt.Sprintf(`; printf %%s "$%s" >"$0/%[1]s"`, m[1])
+	}
+	output, err := exec.CommandContext(t.Context(), "sh", "-c", "trap '"+save+"' EXIT\n"+script, dir).CombinedOutput()
 	t.Logf("%s\n%s", script, output)
+	for _, name := range names {
+		value, err := os.ReadFile(filepath.Join(dir, name))
+		require.NoError(t, err)
+		t.Setenv(name, string(value))
+	}
+	return string(output), err
+}
+
+func paste(t *testing.T, script string) string {
+	output, err := tryPaste(t, script)
 	require.NoError(t, err)
+	return output
 }
 
 func awaitOutput(t *testing.T, script, pattern string) []string {
 	var output []byte
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		output, _ = exec.CommandContext(t.Context(), "sh", "-ec", script).CombinedOutput()
+		output, _ = exec.CommandContext(t.Context(), "sh", "-c", script).CombinedOutput()
 		assert.Regexp(c, pattern, string(output))
 	}, time.Minute, 200*time.Millisecond)
 	t.Logf("%s\n%s", script, output)
 	return regexp.MustCompile(pattern).FindStringSubmatch(string(output))
 }
 
-// startProcesses starts a new cluster, and puts its URL into an environment variable.
-func startProcesses(t *testing.T, variable, store string) (query func(string) string, stop func(os.Signal)) {
+// server is a member's process and data directory.
+type server struct {
+	*os.Process
+	dir string
+}
+
+// startProcesses starts a new cluster, and puts its URLs into an environment variable. query asks the last member.
+func startProcesses(t *testing.T, variable, store string) (query func(string) string, stop func(os.Signal), servers []server) {
 	peers, clients, dir := ports.ReserveMany(t, 3), ports.ReserveMany(t, 3), t.TempDir()
-	t.Setenv(variable, "http://"+clients[0]+"/raft/")
+	t.Setenv(variable, "http://"+strings.Join(clients, "/raft/,http://")+"/raft/")
 	var running sync.WaitGroup
-	var processes []*os.Process
 	stop = func(signal os.Signal) {
-		for _, p := range processes {
-			require.NoError(t, p.Signal(signal))
+		for _, s := range servers {
+			if err := s.Signal(signal); err != os.ErrProcessDone {
+				require.NoError(t, err)
+			}
 		}
 		running.Wait()
 	}
@@ -188,15 +217,15 @@ func startProcesses(t *testing.T, variable, store string) (query func(string) st
 		member.Env = append(os.Environ(), "STORE="+store)
 		member.Stderr = t.Output()
 		require.NoError(t, member.Start())
-		processes = append(processes, member.Process)
+		servers = append(servers, server{member.Process, filepath.Join(dir, address)})
 		running.Go(func() { _ = member.Wait() })
 	}
 	return func(statement string) string {
-		answer, err := http.Post("http://"+clients[0]+"/sql", "text/plain", strings.NewReader(statement))
+		answer, err := http.Post("http://"+clients[2]+"/sql", "text/plain", strings.NewReader(statement))
 		require.NoError(t, err)
 		defer answer.Body.Close()
 		value, err := io.ReadAll(answer.Body)
 		require.NoError(t, err)
 		return string(value)
-	}, stop
+	}, stop, servers
 }

@@ -26,6 +26,8 @@ import (
 const aboutShell = `SQL is read from the argument, --file or standard input; on a terminal, interactively.
 A script stops at its first error. Outside BEGIN and COMMIT, each statement commits on
 its own. .tables and .schema accept a LIKE pattern.
+Unlike sqlite3, the shell enforces foreign keys, unless the application turns them off.
+Begin a script that was written for sqlite3 with "PRAGMA foreign_keys = OFF;".
 The application must set admin.Options.Shell to enable the shell.
 Even reads need the admin token. --timeout is 30s by default, and at most 10m.`
 

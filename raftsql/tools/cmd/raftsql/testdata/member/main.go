@@ -19,6 +19,8 @@ import (
 )
 
 const schema = `CREATE TABLE notes (body);
+CREATE TABLE jobs (id INTEGER PRIMARY KEY, body);
+CREATE TABLE steps (job REFERENCES jobs ON DELETE CASCADE);
 CREATE TABLE mails (id INTEGER PRIMARY KEY, owner, size AS (length(body)) STORED, initial AS (substr(owner, 1, 1)), body)`
 
 func must[T any](value T, err error) T {
