@@ -38,7 +38,8 @@ func New(migrations ...string) *App {
 
 // OnConnect adds a callback that sets up each new SQLite connection, and returns the App. Use it to register your own SQL
 // functions, collations and extensions, and to set pragmas such as foreign_keys. f must not write to the database or
-// retain the connection. If f sets a SQLite authorizer, that has no effect, because raftsql installs its own.
+// retain the connection. Its settings apply to all pools and to the migrations, so it must not set PRAGMA query_only.
+// If f sets a SQLite authorizer, that has no effect, because raftsql installs its own.
 func (a *App) OnConnect(f func(*sqlite3.Conn) error) *App {
 	a.requireUnopened("OnConnect was called")
 	a.driver.OnConnect = append(a.driver.OnConnect, f)

@@ -2,6 +2,11 @@ package raftsql_test
 
 import (
 	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -48,32 +53,112 @@ func userName(ctx context.Context, db *raftsql.DB, cache *sync.Map, id int64) (s
 	return name, nil
 }
 
-// nextEvent waits for the event that follows last.
-func nextEvent(ctx context.Context, db *raftsql.DB, last int64) (id int64, err error) {
-	err = db.Wait(ctx, func(tx *raftsql.Tx) (bool, error) {
-		err := tx.QueryRow("SELECT ifnull(min(id), 0) FROM events WHERE id > ?", last).Scan(&id)
-		return id != 0, err
+// nextEvent waits for the oldest event, and deletes it once handle has succeeded.
+func nextEvent(ctx context.Context, db *raftsql.DB, handle func(key, kind string, user int64) error) error {
+	var id, user int64
+	var key, kind string
+	err := db.Wait(ctx, func(tx *raftsql.Tx) (bool, error) {
+		err := tx.QueryRow("SELECT id, key, kind, user FROM events ORDER BY id LIMIT 1").Scan(&id, &key, &kind, &user)
+		if errors.Is(err, sql.ErrNoRows) {
+			return false, nil
+		}
+		return true, err
 	})
-	return id, err
+	if err != nil {
+		return err
+	}
+	if err := handle(key, kind, user); err != nil {
+		return err
+	}
+	// Another event may have this id by now, for example after a restore.
+	_, err = db.SQL().ExecContext(ctx, "DELETE FROM events WHERE id = ? AND key = ?", id, key)
+	return err
 }
 
-func TestChangesAsInTheManual(t *testing.T) {
-	const schema = `CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT); INSERT INTO users VALUES (1, '');
-		CREATE TABLE events (id INTEGER PRIMARY KEY AUTOINCREMENT, user INTEGER);
-		CREATE TRIGGER feed AFTER UPDATE ON users BEGIN INSERT INTO events (user) VALUES (new.id); END`
-	newProgram(schema).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+// withFeed returns a migration that makes the table users and the feed of the manual.
+func withFeed(t *testing.T) string {
+	return "CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT);" + sqlBlock(t, "sql-changes.md")
+}
+
+// drain handles all events, and returns them and their keys.
+func drain(t *testing.T, db *raftsql.DB) (events, keys []string) {
+	for {
+		err := nextEvent(within(t, 10*time.Second), db, func(key, kind string, user int64) error {
+			events = append(events, fmt.Sprint(kind, " ", user))
+			keys = append(keys, key)
+			return nil
+		})
+		if err != nil {
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			return events, keys
+		}
+	}
+}
+
+func TestRecipeFeedAfterRestores(t *testing.T) {
+	eachRestore(t, raftsql.New(withFeed(t)), "INSERT INTO users (id) VALUES (1)", func(t *testing.T, db *raftsql.DB, goBack func() *raftsql.DB) {
+		run(t, db.SQL(), "INSERT INTO users (id) VALUES (2), (3), (4)")
+		_, former := drain(t, db)
+		require.Len(t, former, 4)
+
+		db = goBack()
+		run(t, db.SQL(), "INSERT INTO users (id) VALUES (5); UPDATE users SET name = 'new' WHERE id = 5; DELETE FROM users WHERE id = 1")
+		events, keys := drain(t, db)
+		require.Equal(t, []string{"insert 1", "insert 5", "update 5", "delete 1"}, events)
+		require.Equal(t, former[0], keys[0], "the repeated event keeps its key")
+		for _, key := range keys[1:] {
+			require.NotContains(t, former, key)
+		}
+	})
+}
+
+func TestRecipeFeedLosesNoEventWhileHandlingOne(t *testing.T) {
+	newProgram(withFeed(t)).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+		db, empty := c.DB(1), backup(t, c.DB(1))
+		run(t, db.SQL(), "INSERT INTO users (id) VALUES (1)")
+		require.ErrorIs(t, nextEvent(soon(t), db, func(string, string, int64) error { return io.EOF }), io.EOF)
+		require.NoError(t, nextEvent(soon(t), db, func(string, string, int64) error {
+			require.NoError(t, db.Restore(soon(t), empty))
+			return try(soon(t), db.SQL(), "INSERT INTO users (id) VALUES (2)")
+		}))
+		events, _ := drain(t, db)
+		require.Equal(t, []string{"insert 2"}, events)
+	})
+}
+
+func TestRecipeFeedThroughReleases(t *testing.T) {
+	_, triggers, _ := strings.Cut(withFeed(t), "\n")
+	rebuild := `CREATE TABLE next (id INTEGER PRIMARY KEY, name TEXT, mail TEXT); INSERT INTO next SELECT *, NULL FROM users;
+		DROP TABLE users; ALTER TABLE next RENAME TO users;` + triggers
+	users := 0
+	throughReleases(t, raftsql.New(withFeed(t)), raftsql.New(withFeed(t), rebuild), func(t *testing.T, db *raftsql.DB, _ bool) {
+		users++
+		run(t, db.SQL(), "INSERT INTO users (id) VALUES (?)", users)
+		events, _ := drain(t, db)
+		require.Equal(t, []string{fmt.Sprint("insert ", users)}, events)
+	})
+}
+
+// A new cluster and a forced recovery restart the program, which empties the cache.
+func TestRecipeCacheFollowsMigrationsAndRestores(t *testing.T) {
+	const users = "CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT); INSERT INTO users VALUES (1, 'Ada')"
+	p := newProgram(users)
+	p.onThree(t, func(t *testing.T, c *sqltest.Cluster) {
 		var cache sync.Map
-		db := c.DB(2)
+		db, saved := c.DB(2), backup(t, c.DB(1))
 		go func() { assert.Error(t, invalidate(t.Context(), db, &cache)) }()
-		for i, want := range []string{"Ada", "Bob"} {
-			run(t, c.DB(1).SQL(), "UPDATE users SET name = ?", want)
+		expect := func(want string) {
 			time.Sleep(time.Second)
 			name, err := userName(soon(t), db, &cache, 1)
 			require.NoError(t, err)
 			require.Equal(t, want, name)
-			id, err := nextEvent(soon(t), db, int64(i))
-			require.NoError(t, err)
-			require.EqualValues(t, i+1, id)
 		}
+		expect("Ada")
+		run(t, c.DB(1).SQL(), "UPDATE users SET name = 'Bob'")
+		expect("Bob")
+		newProgram(users, "UPDATE users SET name = upper(name)").restart(t, c, 1)
+		expect("BOB")
+		require.NoError(t, p.restart(t, c, 1).Restore(soon(t), saved))
+		expect("Ada")
 	})
 }

@@ -155,6 +155,9 @@ func (db *DB) Request(ctx context.Context) context.Context { return db.engine.Re
 // If the other members lose contact with this member for about three seconds, it may lose the lock to the next caller.
 // Then f's context is cancelled, all writes on this member fail until f returns, and the error matches
 // replica.ErrUnknownOutcome.
+//
+// Alone does not keep an older release from running its tool, or repair a tool that was interrupted: see
+// https://github.com/raft/raft/blob/main/docs/program/sql.md#migration-tools.
 func (db *DB) Alone(ctx context.Context, f func(context.Context) error) error {
 	if err := db.service.awaitPages(ctx); err != nil {
 		return err

@@ -12,7 +12,8 @@ import (
 
 // Every registers f as a periodic transaction, which the leader runs about once per interval d, for example to expire
 // leases. The time of the last run is stored in the database, so restarts and leader changes do not reset the interval.
-// Missed runs are skipped. If f returns an error, it is logged.
+// Missed runs are skipped. If f returns an error, it is logged, and the leader waits a whole interval before it runs f
+// again. A restore also restores the time of the last run, so f may run again at once.
 func (a *App) Every(d time.Duration, name string, f func(*Tx) error) {
 	Define(a, name, func(tx *Tx, _ []byte) (any, error) { return nil, f(tx) })
 	a.periods[name] = d

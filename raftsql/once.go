@@ -24,6 +24,10 @@ type Option struct{ key string }
 //
 // The key may have any length. An empty key disables the option, so you can pass the value of an optional HTTP header
 // directly.
+//
+// A retry must have the same command name and the same encoded input, also on a member with another release of your
+// application. Otherwise it fails with [ErrKeyReused]. Keys are stored in the database, so a restore forgets the keys of
+// the calls that it undoes.
 func Once(key string) Option {
 	if key == "" {
 		return Option{}
@@ -33,7 +37,7 @@ func Once(key string) Option {
 }
 
 // ErrKeyReused is returned by [Command.Do] if the idempotency key passed to [Once] was already used with a different
-// command or different input.
+// command or different input. The earlier call has committed, and this one has changed nothing.
 var ErrKeyReused = command.ErrKeyReused
 
 const maxResult = 1 << 20

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/raftsql"
 	"github.com/raft/raft/raftsql/sqltest"
 	"github.com/raft/raft/replica"
 )
@@ -48,6 +49,29 @@ func TestManualShowsPay(t *testing.T) {
 	function := regexp.MustCompile(`(?s)// pay debits.*?\n}\n`).Find(source)
 	require.NotEmpty(t, function)
 	assert.Contains(t, string(manual), string(function))
+}
+
+func TestRecipePaymentIsRetriedOnAnotherMember(t *testing.T) {
+	p := newProgram(payments)
+	p.onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+		closed := c.DB(1).SQL()
+		p.restart(t, c, 1)
+		require.EqualError(t, pay(soon(t), closed, "first", 1, 10), "sql: database is closed")
+		require.NoError(t, pay(soon(t), c.DB(2).SQL(), "first", 1, 10))
+		assert.Equal(t, "90", query(t, c.DB(3).SQL(), "SELECT balance FROM accounts"))
+	})
+}
+
+func TestRecipePaymentAfterRestores(t *testing.T) {
+	const paid = "INSERT INTO payments VALUES ('kept'); UPDATE accounts SET balance = 90"
+	eachRestore(t, newProgram(payments).App, paid, func(t *testing.T, db *raftsql.DB, goBack func() *raftsql.DB) {
+		require.NoError(t, pay(soon(t), db.SQL(), "undone", 1, 1))
+		db = goBack()
+		for _, id := range []string{"kept", "undone", "undone"} {
+			require.NoError(t, pay(soon(t), db.SQL(), id, 1, 1))
+		}
+		assert.Equal(t, "89", query(t, db.SQL(), "SELECT balance FROM accounts"))
+	})
 }
 
 func TestRepeatedPaymentPaysOnce(t *testing.T) {

@@ -103,7 +103,7 @@ func (c *conn) setUp(hooks []func(*sqlite3.Conn) error, tolerant bool) (err erro
 	}
 	if c.files.main.wantedToWrite || !c.raw.GetAutocommit() {
 		return errors.New("an OnConnect callback must not write or leave a transaction open: run writes, " +
-			"including PRAGMA auto_vacuum, through DB.SQL")
+			"including PRAGMA auto_vacuum, through DB.SQL. That pragma needs a VACUUM in the same call")
 	}
 	if err == nil && c.files.main.view.Size > 0 {
 		err = c.raw.Exec(touchSchema)
