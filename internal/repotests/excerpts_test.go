@@ -55,7 +55,10 @@ func TestDocsOfCoreShowTestedCode(t *testing.T) {
 	pages, err := fs.Glob(files, "docs/core/*.md")
 	require.NoError(t, err)
 	require.NotEmpty(t, pages)
-	for _, page := range append(pages, "docs/program/changing.md") {
+	for _, name := range []string{"calls", "changing", "groups", "leading", "state-machine", "tokens"} {
+		pages = append(pages, "docs/program/"+name+".md")
+	}
+	for _, page := range pages {
 		untested := untestedBlocks(t, files, page)
 		assert.Empty(t, untested, "%s: copy each Go block from a tested file that the page links", page)
 	}
