@@ -46,8 +46,9 @@ func TestLocks(t *testing.T) {
 				Deadline: []time.Time{{}, tick(time.Hour).Now}[r.IntN(2)],
 			}
 		},
-		Read:  func(l *Locks) any { return stateOf(l) },
-		Seeds: tier.Size(3, 30),
+		Read:    func(l *Locks) any { return stateOf(l) },
+		Seeds:   tier.Size(3, 30),
+		History: "testdata/history",
 	}.Run(t)
 }
 
