@@ -198,7 +198,8 @@ func ExampleMember_Commands() {
 	// map[visits:101]
 }
 
-// Version 2 of a program waits with its new command, because another member still runs version 1.
+// Version 2 of a program may not enable its new commands yet, because another member still runs version 1.
+// Once it has enabled them by a command, it checks its state instead: see docs/program/changing.md.
 func ExampleMember_Version() {
 	ctx := context.Background()
 	configs, remove := localConfigs(2)
@@ -208,12 +209,8 @@ func ExampleMember_Version() {
 	defer old.Close()
 	defer upgraded.Close()
 
-	command := Add{"the old way", 1}
-	if upgraded.Version() >= 2 {
-		command = Add{"the new way", 1}
-	}
-	fmt.Println(command.Key, must(upgraded.Do(ctx, command)))
-	// Output: the old way 1
+	fmt.Println("may enable version 2:", upgraded.Version() >= 2)
+	// Output: may enable version 2: false
 }
 
 // The key "panic" makes this state machine panic. The same program goes on without that command.

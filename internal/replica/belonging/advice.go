@@ -30,7 +30,7 @@ const (
 	recoverAdvice = "The cluster cannot make progress until a majority of voters is back. " +
 		"If their disks are permanently lost, stop the members that still have data, " +
 		"and call Recover on the one with the newest log. That loses the commands that were stored only on the lost " +
-		"disks, even if they were acknowledged"
+		"disks, even if they were acknowledged, unless a backup has them"
 	splitAdvice = "Each of the two clusters may have acknowledged commands that the other lacks. Decide which cluster to keep, " +
 		"stop all members of the other, and keep their directories. Take a Backup of each cluster that still responds"
 )

@@ -59,7 +59,8 @@ var refusalTexts = map[refusal]string{
 	refusedLast: "this is the last voter of the cluster, so it cannot be removed or demoted; " +
 		"to shut the cluster down for good, close this member",
 	refusedNonVoter: "a member runs an older version that does not support non-voters: upgrade it first",
-	refusedAddress:  "another member has this address; Replace puts the new member in its place",
+	refusedAddress: "another member has this address; Replace puts the new member in its place, " +
+		"but first remove any member at this address that has not finished joining",
 }
 
 func (r refusal) Error() string {
