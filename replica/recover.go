@@ -23,7 +23,7 @@ type Recovery struct {
 // indexes and terms may repeat: see https://github.com/raft/raft/blob/main/docs/operate/restore-checklist.md.
 //
 // If a member has stopped with raft.ErrTwoHistories, the newest log may lack acknowledged commands: choose the
-// history yourself. A backup may also be newer than every log.
+// history yourself.
 //
 // Stop the other old members before you call Recover. If a majority of them still works, there will be two
 // clusters. The old members can never come back, because the recovered member refuses their connections. While they
