@@ -25,7 +25,7 @@ var heldOutElections = []Mutant{
 		New:      `r.enter(StateCandidate, max(r.term, 1))`,
 	},
 	{
-		Number: "H4", Name: "restart-forgets-the-vote", File: "raft.go",
+		Number: "H4", Name: "restart-forgets-the-vote", File: "start.go",
 		Change:   "A restart forgets the stored vote: the member votes again in the same term.",
 		Expected: rules(ElectionSafety),
 		Old:      `vote:        hs.GetVote(),`,
@@ -130,7 +130,7 @@ var heldOutElections = []Mutant{
 		New:      `case true || id.index <=`,
 	},
 	{
-		Number: "H21", Name: "restart-forgets-the-promise", File: "raft.go", Model: "lease-restart",
+		Number: "H21", Name: "restart-forgets-the-promise", File: "start.go", Model: "lease-restart",
 		Change:   "A restarted member votes at once, although it may have promised a leader to grant no votes.",
 		Expected: rules(Linearizability),
 		Old:      `if cfg.LeaseReads && r.term > 0 {`,
@@ -430,7 +430,7 @@ var heldOutElections = []Mutant{
 		New:      "if false {",
 	},
 	{
-		Number: "H174", Name: "catch-up-is-not-stored", File: "raft.go",
+		Number: "H174", Name: "catch-up-is-not-stored", File: "start.go",
 		Change: "A restarted member forgets that its log lacks committed entries. If it was added again with an empty disk, it " +
 			"elects itself in an old configuration.",
 		Expected: rules(LeaderCompleteness, NoConfigGap, StateMachineSafety),

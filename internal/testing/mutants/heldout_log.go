@@ -46,28 +46,28 @@ var heldOutLog = []Mutant{
 		New:      `l.applyingIndex = min(l.committed, l.durable)`,
 	},
 	{
-		Number: "H38", Name: "restart-applies-twice", File: "log.go",
+		Number: "H38", Name: "restart-applies-twice", File: "start.go",
 		Change:   "After a restart, the last applied entry is handed out again.",
 		Expected: rules(StateMachineSafety),
 		Old:      `l.applyingIndex, l.applied = applied, applied`,
 		New:      `l.applyingIndex, l.applied = max(applied, l.first)-1, max(applied, l.first)-1`,
 	},
 	{
-		Number: "H39", Name: "restart-commits-all", File: "log.go",
+		Number: "H39", Name: "restart-commits-all", File: "start.go",
 		Change:   "After a restart, the whole stored log counts as committed.",
 		Expected: rules(StateMachineSafety, CommittedOnBoth, LeaderCompleteness),
 		Old:      `commit = max(commit, first-1)`,
 		New:      `commit = max(commit, last)`,
 	},
 	{
-		Number: "H40", Name: "restart-commits-last-change", File: "log.go", Model: "changes",
+		Number: "H40", Name: "restart-commits-last-change", File: "start.go", Model: "changes",
 		Change:   "After a restart, the last configuration change in the log counts as committed, not the last but one.",
 		Expected: rules(StateMachineSafety, CommittedOnBoth, LeaderCompleteness),
 		Old:      `l.commitTo(known)`,
 		New:      `l.commitTo(max(known, last))`,
 	},
 	{
-		Number: "H41", Name: "restart-forgets-known-changes", File: "log.go", Model: "changes",
+		Number: "H41", Name: "restart-forgets-known-changes", File: "start.go", Model: "changes",
 		Change: "After a restart, the last but one configuration change in the log does not count as committed. The member " +
 			"campaigns with a configuration that is two changes old.",
 		Expected: rules(NoConfigGap, ElectionSafety, LeaderCompleteness),
@@ -138,7 +138,7 @@ var heldOutLog = []Mutant{
 		New:      `l.snapshot == nil && l.applying.mayGrow`,
 	},
 	{
-		Number: "H96", Name: "term-run-cut-too-far", File: "log_terms.go",
+		Number: "H96", Name: "term-run-cut-too-far", File: "log_cache.go",
 		Change:   "If truncation leaves an entry that begins a term as the last one, its term is forgotten.",
 		Expected: rules(LogMatching, MatchTruth),
 		Old:      `for t.last.index > id.index {`,
@@ -160,7 +160,7 @@ var heldOutLog = []Mutant{
 		New:      `u.entries = u.entries[:keep]`,
 	},
 	{
-		Number: "H99", Name: "older-runs-of-terms-stay", File: "log_terms.go",
+		Number: "H99", Name: "older-runs-of-terms-stay", File: "log_cache.go",
 		Change:   "If there are too many terms to remember, the newer ones are forgotten.",
 		Expected: rules(LogMatching, MatchTruth),
 		Old:      `t.older = slices.Delete(t.older, 0, maxTermRuns/2)`,
@@ -196,7 +196,7 @@ var heldOutLog = []Mutant{
 		New:      "",
 	},
 	{
-		Number: "H131", Name: "commit-below-the-snapshot", File: "log.go", Model: "changes-snapshot",
+		Number: "H131", Name: "commit-below-the-snapshot", File: "start.go", Model: "changes-snapshot",
 		Change: "After a restart, the stored commit index counts even if the snapshot has more. This happens if a crash came " +
 			"between both writes.",
 		Expected: rules(StateMachineSafety, Liveness),

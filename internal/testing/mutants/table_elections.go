@@ -66,7 +66,7 @@ var tableElections = []Mutant{
 		},
 	},
 	{
-		Number: "17b", Name: "every-lone-voter-is-forced", File: "forced.go",
+		Number: "17b", Name: "every-lone-voter-is-forced", File: "start.go",
 		Change: "A member that is the only voter of an old configuration campaigns as if it had been forced to continue alone, " +
 			"although it has returned with an empty disk.",
 		Expected: rules(LeaderCompleteness, ElectionSafety),
@@ -75,7 +75,7 @@ var tableElections = []Mutant{
 		New: `if r.log.last() >= r.catchUp || len(`,
 	},
 	{
-		Number: "27", Name: "torn-bootstrap-refused", File: "bootstrap.go",
+		Number: "27", Name: "torn-bootstrap-refused", File: "start.go",
 		Change:   "After an interrupted first write, a member cannot be bootstrapped again, because its storage is not empty.",
 		Expected: rules(NoFalseAlarm),
 		Old:      `if r.log.committed > 0 || r.hasHardState && !interrupted {`,

@@ -38,7 +38,7 @@ var tableNodes = []Mutant{
 		New:      "",
 	},
 	{
-		Number: "75a", Name: "call-joins-an-older-read", File: "node_reads.go", Test: "TestJudgeNodesUnderFaults",
+		Number: "75a", Name: "call-joins-an-older-read", File: "node_waiters.go", Test: "TestJudgeNodesUnderFaults",
 		Change:   "A call of ReadIndex shares a round that began before it.",
 		Expected: rules(Linearizability),
 		Old:      `id, err := rn.ReadIndex()`,

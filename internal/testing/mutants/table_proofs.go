@@ -126,7 +126,7 @@ var tableProofs = []Mutant{
 		New:      ` {`,
 	},
 	{
-		Number: "413", Name: "restart-keeps-a-term-below-the-log", File: "raft.go", Model: "replication",
+		Number: "413", Name: "restart-keeps-a-term-below-the-log", File: "start.go", Model: "replication",
 		Change:   "After a crash between the entries and the HardState, a member starts in a term below that of its last entry.",
 		Expected: rules(TermOnlyGrows),
 		Old:      `last > r.term {`,

@@ -11,17 +11,6 @@ import (
 // permit says: "This entry is durable here, and we two are a quorum." The follower commits the
 // entry once it is durable there, too. docs/core/follower-commits.md says why that is safe.
 
-// proposed handles MsgProp on the leader.
-func (r *raft) proposed(m *raftpb.Message) error {
-	if err := r.propose(m.Entries); err != nil {
-		return err
-	}
-	if m.FollowerCommit {
-		r.noteAwaited(m.From, r.log.last())
-	}
-	return nil
-}
-
 // noteAwaited records that a follower wants permits up to an index.
 func (r *raft) noteAwaited(id, index uint64) {
 	if pr := r.leader.table.Get(id); r.cfg.FollowerCommit && pr != nil && id != r.id {
