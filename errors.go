@@ -205,8 +205,8 @@ type DataLossError struct {
 	Reason string
 }
 
-// contradicted ends the Reason of ErrTwoHistories. DataLossError has no field for that, because a
-// second field would break programs that write its literal without keys.
+// contradicted ends the Reason of ErrTwoHistories. DataLossError has no field for that, so an
+// error that a program makes from a stored Reason matches the same errors.
 const contradicted = "where another one is committed here"
 
 func (e *DataLossError) Error() string {
