@@ -60,7 +60,7 @@ type Member = replica.Member[*Bank, Command, bool]
 // Enable switches the cluster to the rules of this version. After that, no member can be rolled back.
 func Enable(ctx context.Context, member *Member) error {
 	if member.Version() < Version {
-		return errors.New("a member is down, or runs an older version")
+		return errors.New("a member runs an older version, or has not been heard from")
 	}
 	_, err := member.Do(ctx, Command{Enable: Version})
 	return err

@@ -41,3 +41,13 @@ type laterCommand struct {
 func (b laterBank) Apply(c laterCommand) bool {
 	return b.Bank.Apply(Command{Account: c.Account, Amount: c.Amount, Fee: c.Fee, Enable: c.Enable})
 }
+
+// strictBank is a release without the rules of version 1.
+type strictBank struct{ *Bank }
+
+func (b strictBank) Apply(c Command) bool {
+	if c.Amount < c.Fee && b.Balances[c.Account]+c.Amount+c.Bonus < c.Fee {
+		return false
+	}
+	return b.Bank.Apply(c)
+}

@@ -199,6 +199,31 @@ func TestRetireField(t *testing.T) {
 	})
 }
 
+func TestNewClusterNeedsSwitchAfterOldRulesAreDeleted(t *testing.T) {
+	for name, tc := range map[string]struct {
+		enable bool
+		want   map[string]int
+	}{
+		"with the switch":                     {true, map[string]int{}},
+		"without it, a rollback changes data": {false, map[string]int{"a": -5}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := site{rafttest.NewNetwork(t, 1), t}
+				m := deploy[strictBank, Command](s, 1, Version, strictBank{New()})
+				if tc.enable {
+					_, err := m.Do(t.Context(), Command{Enable: Version})
+					require.NoError(t, err)
+				}
+				paid, err := m.Do(t.Context(), Command{Account: "a", Amount: -5})
+				require.NoError(t, err)
+				require.False(t, paid)
+				s.expect(tc.want, s.current(1))
+			})
+		})
+	}
+}
+
 // A later version may change the rules without a new field, so this one must not pass its switch.
 func TestLaterSwitchStopsThisVersion(t *testing.T) {
 	assert.Panics(t, func() { New().Apply(Command{Enable: Version + 1}) })
