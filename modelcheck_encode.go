@@ -229,6 +229,7 @@ func (e *encoder) fetches(r *raft) {
 	e.count(len(applying.fetched))
 	e.beyond(r.log.confBound, r.log.applyingIndex)
 	e.number(uint64(r.hangs))
+	e.id(r.hungFor)
 	if r.leader == nil {
 		return
 	}

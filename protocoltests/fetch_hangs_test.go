@@ -159,6 +159,22 @@ func TestFetchLimitKeepsGrowingForALateFollower(t *testing.T) {
 	assert.Equal(t, before.Term+3, c.leader().Status().Term, "each voter gives up once")
 }
 
+// Member 5 is dead, but no read has hung for it.
+func TestFetchLimitReturnsBesideADeadMember(t *testing.T) {
+	c := newCluster(t, 5, backgroundFetch)
+	c.elect(1)
+	for range 2 {
+		c.isolate(4, 5)
+		c.writeWhileFetching(5, allTake(0))
+		c.isolate(5)
+		c.writeWhileFetching(hangLimit+6, hangsOn(1))
+		require.NotEqualValues(t, 1, c.leader().id)
+		require.NoError(t, c.leader().TransferLeader(1))
+		c.writeWhileFetching(5, allTake(0))
+		require.EqualValues(t, 1, c.leader().id)
+	}
+}
+
 func TestFetchThatHangsForADeadFollowerKeepsTheLeader(t *testing.T) {
 	l, _ := startFetching(t, 0, nil)
 	for range 2 * hangLimit {
