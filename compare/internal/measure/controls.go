@@ -63,36 +63,33 @@ func (r *Result) dropDisturbed() {
 	}
 }
 
+// disturbance returns the mark for the first row of a case with disturbed rounds, or "".
+func (r *Result) disturbance() string {
+	n := r.disturbedRounds()
+	switch {
+	case n == 0:
+		return ""
+	case r.mostlyCalm():
+		return fmt.Sprintf(" *[%d of %d rounds left out]*", n, len(r.disturbed))
+	}
+	return fmt.Sprintf(" *[%d of %d rounds disturbed, but kept]*", n, len(r.disturbed))
+}
+
 // Incidents returns a note on the disturbed rounds, and on the runs that were repeated.
 func Incidents(results []Result) string {
 	var rounds, disturbed int
-	var dropped, kept, repeated []string
+	var repeated []string
 	for _, r := range results {
 		name, _, _ := strings.Cut(r.Case.Name, ":")
-		n := r.disturbedRounds()
 		rounds += len(r.disturbed)
-		disturbed += n
-		count := fmt.Sprintf("%d of %d in `%s`", n, len(r.disturbed), name)
-		switch {
-		case n == 0:
-		case r.mostlyCalm():
-			dropped = append(dropped, count)
-		default:
-			kept = append(kept, count)
-		}
+		disturbed += r.disturbedRounds()
 		for _, library := range r.repeated {
 			repeated = append(repeated, fmt.Sprintf("%s in `%s`", library, name))
 		}
 	}
-	return fmt.Sprintf("Disturbed rounds: %d of %d.", disturbed, rounds) +
-		sentence("Left out", dropped) +
-		sentence("Kept, because too few would remain", kept) +
-		sentence("Runs that failed and were repeated", repeated)
-}
-
-func sentence(label string, items []string) string {
-	if len(items) == 0 {
-		return ""
+	text := fmt.Sprintf("Disturbed rounds: %d of %d.", disturbed, rounds)
+	if len(repeated) > 0 {
+		text += " Runs that failed and were repeated: " + strings.Join(repeated, "; ") + "."
 	}
-	return " " + label + ": " + strings.Join(items, "; ") + "."
+	return text
 }

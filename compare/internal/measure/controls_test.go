@@ -39,11 +39,11 @@ func TestDisturbedRoundIsLeftOutForAll(t *testing.T) {
 		want         []float64
 		note         string
 	}{
-		"beside this library":       {time.Minute, [3]int{6, 0, 0}, [3]int{}, []float64{2, 900}, "1 of 3. Left out: 1 of 3 in `c`."},
-		"beside another":            {time.Minute, [3]int{}, [3]int{0, 6, 0}, []float64{1, 900}, "1 of 3. Left out: 1 of 3 in `c`."},
+		"beside this library":       {time.Minute, [3]int{6, 0, 0}, [3]int{}, []float64{2, 900}, "1 of 3. *[1 of 3 rounds left out]*"},
+		"beside another":            {time.Minute, [3]int{}, [3]int{0, 6, 0}, []float64{1, 900}, "1 of 3. *[1 of 3 rounds left out]*"},
 		"an outlier on a calm host": {time.Minute, [3]int{0, 0, 4}, [3]int{0, 0, 4}, all, "0 of 3."},
 		"one step of the counter":   {20 * time.Millisecond, [3]int{50, 0, 0}, [3]int{}, all, "0 of 3."},
-		"most rounds":               {time.Minute, [3]int{6, 0, 0}, [3]int{0, 6, 0}, all, "2 of 3. Kept, because too few would remain: 2 of 3 in `c`."},
+		"most rounds":               {time.Minute, [3]int{6, 0, 0}, [3]int{0, 6, 0}, all, "2 of 3. *[2 of 3 rounds disturbed, but kept]*"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			sides := []Side{robbed(tt.length, tt.ours), robbed(tt.length, tt.theirs)}
@@ -52,7 +52,7 @@ func TestDisturbedRoundIsLeftOutForAll(t *testing.T) {
 			for _, s := range results[0].Sides {
 				assert.Equal(t, tt.want, s.Series(Time).Values, name)
 			}
-			assert.Equal(t, "Disturbed rounds: "+tt.note, Incidents(results), name)
+			assert.Equal(t, "Disturbed rounds: "+tt.note, Incidents(results)+results[0].disturbance(), name)
 		})
 	}
 }

@@ -15,6 +15,7 @@ func Summary(results []Result) string {
 			fmt.Fprintf(&b, "\n### %s\n\n", r.Case.Product)
 			b.WriteString("| | this library | the best other | which is | times better |\n|---|---:|---:|---|---:|\n")
 		}
+		note := r.disturbance()
 		for _, h := range r.Case.Headlines {
 			best := r.best(h)
 			ours, theirs := r.Sides[0].Series(h.Figure), best.Series(h.Figure)
@@ -24,7 +25,8 @@ func Summary(results []Result) string {
 					which += fmt.Sprintf(" (%s has failed)", side.Library)
 				}
 			}
-			fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", h.Text, cell(ours), cell(theirs), which, verdict(ours, theirs))
+			fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", h.Text+note, cell(ours), cell(theirs), which, verdict(ours, theirs))
+			note = ""
 		}
 	}
 	return b.String()
