@@ -82,8 +82,10 @@ func afterEnableOnDisk(t *testing.T, test func(t *testing.T, s site, one *replic
 		one := deploy[diskBank, Command](s, 1, Version, openDiskBank(&dbs[1]))
 		deploy[diskBank, Command](s, 2, Version, openDiskBank(&dbs[2]))
 		deploy[diskBank, Command](s, 3, Version, openDiskBank(&dbs[3]))
+		s.Kill(3) // before its database is opened again
 		_, err := deploy[oldDiskBank, oldCommand](s, 3, 1, openOldDiskBank(&dbs[3])).Do(t.Context(), oldCommand{Account: "a", Amount: 1})
 		require.NoError(t, err)
+		s.Kill(3)
 		deploy[diskBank, Command](s, 3, Version, openDiskBank(&dbs[3]))
 		_, err = one.Do(t.Context(), Command{Enable: Version})
 		require.NoError(t, err)
