@@ -14,8 +14,7 @@ import (
 )
 
 // A seed does not repeat the order of goroutines. So a loss counts only if it shows in so many runs of both versions.
-// With few seeds, a version loses against itself in about one run of three.
-const runsPerLoss = 6
+const runsPerLoss = 3
 
 // reporters holds the files that make up each TestReport.
 var reporters = map[string][]string{
