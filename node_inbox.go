@@ -51,13 +51,25 @@ func (in *inbox) joinRead(limit int) *sharedRead {
 	if in.reading >= limit {
 		return nil
 	}
+	read := in.nextRead()
+	in.reading++
+	read.calls.Add(1)
+	in.signalRead()
+	return read
+}
+
+func (in *inbox) nextRead() *sharedRead {
 	if in.read == nil {
 		in.read = &sharedRead{done: make(chan struct{})}
 	}
-	in.reading++
-	in.read.calls.Add(1)
-	in.signalRead()
 	return in.read
+}
+
+// stopReads ends the next read without an answer. No take follows, so later calls join that read, and end at once.
+func (in *inbox) stopReads() {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	close(in.nextRead().done)
 }
 
 // signalRead wakes the goroutine for the next read, once all answered callers have run. Many of them

@@ -23,16 +23,17 @@ func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
 	if read == nil {
 		return 0, &ReadDroppedError{Reason: "too many reads are pending"}
 	}
+	// All calls would compete for the lock of n.exiting. So a node that stops closes read.done instead.
 	select {
 	case <-read.done:
 		n.inbox.leaveRead(read)
+		if !read.answered {
+			return 0, n.stopped()
+		}
 		return read.index, nil
 	case <-cancelled:
 		n.inbox.leaveRead(read)
 		return 0, fmt.Errorf("raft: ReadIndex did not complete: %s: %w", n.readsWaitFor(), ctx.Err())
-	case <-n.exiting:
-		n.inbox.leaveRead(read)
-		return 0, n.stopped()
 	}
 }
 
@@ -42,7 +43,7 @@ type sharedRead struct {
 	calls    atomic.Int64
 	answered bool
 	index    uint64
-	// done is closed once answered is set.
+	// done is closed once answered is set, or the node has stopped.
 	done chan struct{}
 }
 
@@ -89,6 +90,16 @@ func (nr *nodeReads) retry(rn *RawNode) {
 	nr.submit(rn)
 	if len(nr.waiting)+len(nr.asked) == 0 {
 		nr.waiting, nr.asked = nil, nil // a map never shrinks
+	}
+}
+
+// stop wakes all calls without an answer.
+func (nr *nodeReads) stop() {
+	for _, reads := range nr.asked {
+		nr.waiting = append(nr.waiting, reads...)
+	}
+	for _, read := range nr.waiting {
+		close(read.done)
 	}
 }
 

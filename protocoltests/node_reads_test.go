@@ -150,6 +150,32 @@ func TestNodeReadsEndAmongAnsweredAndCancelledCallers(t *testing.T) {
 	callers.Wait()
 }
 
+func TestNodeStopEndsEveryRead(t *testing.T) {
+	for name, begin := range map[string]func(*testing.T) (*clockedNode, chan readResult){
+		"its round has begun": func(t *testing.T) (*clockedNode, chan readResult) {
+			n := startReader(t, 0)
+			return n, n.read(t.Context())
+		},
+		"it waits for a leader": func(t *testing.T) (*clockedNode, chan readResult) {
+			n := startClocked(t, func(*raft.Config) {})
+			return n, n.read(t.Context())
+		},
+		"it arrives while the node stops": func(t *testing.T) (*clockedNode, chan readResult) {
+			n := startReader(t, 0)
+			return n, n.read(slowCaller{t.Context(), n.Done()})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n, result := begin(t)
+				require.Empty(t, result)
+				n.Stop()
+				assert.ErrorIs(t, (<-result).err, raft.ErrStopped)
+			})
+		})
+	}
+}
+
 func TestNodeSlowContextHoldsUpNoOtherRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node, _ := onlyVoter(t)
