@@ -20,8 +20,12 @@ func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
 	}
 	cancelled := ctx.Done() // other reads may wait until this call leaves, so call no foreign code before that
 	read := n.inbox.joinRead(n.reads.limit)
-	if read == nil {
-		return 0, &ReadDroppedError{Reason: "too many reads are pending"}
+	for read == nil {
+		// The node may answer the queued calls at once. So only its goroutine can tell whether too many wait.
+		if err := n.call(ctx, n.reads.checkLimit); err != nil {
+			return 0, err
+		}
+		read = n.inbox.joinRead(n.reads.limit)
 	}
 	// All calls would compete for the lock of n.exiting. So a node that stops closes read.done instead.
 	select {
@@ -52,6 +56,8 @@ func (read *sharedRead) abandoned() bool { return read.calls.Load() == 0 }
 // nodeReads holds the reads that the node's goroutine has taken from the inbox.
 type nodeReads struct {
 	limit int
+	// taken is nil, except between inbox.take and add. A callback may end the goroutine then, as t.Fatal does.
+	taken *sharedRead
 	// waiting holds reads that have not begun: they have just arrived, or there is no leader.
 	waiting []*sharedRead
 	// asked holds reads that have begun. The key is their id in the RawNode.
@@ -63,6 +69,25 @@ func (nr *nodeReads) add(read *sharedRead) {
 		nr.dropAbandoned()
 	}
 	nr.waiting = append(nr.waiting, read)
+}
+
+// checkLimit returns an error if limit calls wait for a leader or for their round.
+func (nr *nodeReads) checkLimit(*RawNode) error {
+	calls := countCalls(nr.waiting)
+	for _, reads := range nr.asked {
+		calls += countCalls(reads)
+	}
+	if calls >= nr.limit {
+		return &ReadDroppedError{Reason: "too many reads are pending"}
+	}
+	return nil
+}
+
+func countCalls(reads []*sharedRead) (calls int) {
+	for _, read := range reads {
+		calls += int(read.calls.Load())
+	}
+	return calls
 }
 
 func (nr *nodeReads) dropAbandoned() {
@@ -95,6 +120,9 @@ func (nr *nodeReads) retry(rn *RawNode) {
 
 // stop wakes all calls without an answer.
 func (nr *nodeReads) stop() {
+	if nr.taken != nil {
+		close(nr.taken.done)
+	}
 	for _, reads := range nr.asked {
 		nr.waiting = append(nr.waiting, reads...)
 	}

@@ -2,6 +2,7 @@ package protocoltests
 
 import (
 	"context"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -84,11 +85,12 @@ func TestNodeReadsShareARoundButNoContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startReader(t, 3)
 		ctx, cancel := context.WithCancel(t.Context())
-		var impatient, patient, third chan readResult
+		var impatient, patient, third, fourth chan readResult
 		n.whileBusy(func() {
 			impatient, patient, third = n.read(ctx), n.read(t.Context()), n.read(t.Context())
-			assert.ErrorIs(t, (<-n.read(t.Context())).err, raft.ErrReadDropped, "the limit counts calls")
+			fourth = n.read(t.Context())
 		})
+		assert.ErrorIs(t, (<-fourth).err, raft.ErrReadDropped, "the limit counts calls")
 		rounds := n.takeRounds()
 		require.Len(t, rounds, 1)
 		cancel()
@@ -127,6 +129,35 @@ func TestNodeReadersThatReadAgainShareTheNextRound(t *testing.T) {
 				n.answerRound(round, 10)
 			}
 		}
+	})
+}
+
+func TestNodeDropsNoReadThatItCanAnswerAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 3
+		n := startClocked(t, func(c *raft.Config) {
+			c.MaxPendingReads, c.LeaseReads = limit, false
+			c.Storage = storageOf(t, &raftpb.HardState{Term: 2, Commit: 10}, []uint64{1})
+		})
+		require.NoError(t, n.Campaign(t.Context()))
+		n.settle()
+		var results []chan readResult
+		n.whileBusy(func() {
+			for range 4 * limit {
+				results = append(results, n.read(t.Context()))
+			}
+		})
+		for _, result := range results {
+			assert.NoError(t, (<-result).err)
+		}
+	})
+}
+
+func TestNodeReadEndsIfACallbackEndsTheGoroutine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startReader(t, 0)
+		n.afterReading.Store(new(runtime.Goexit))
+		assert.ErrorIs(t, (<-n.read(t.Context())).err, raft.ErrStopped)
 	})
 }
 
