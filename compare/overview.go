@@ -18,24 +18,25 @@ type topic struct {
 
 const (
 	etcdRaft   = "etcd's raft"
+	etcdAtBest = "etcd's raft, batched by its caller if that is faster"
 	bestOfBoth = "the better of hashicorp/raft and dragonboat"
 )
 
 var topics = []topic{
-	{"**The core** with `raftlog`, `rafthttp` and `Config.Yield`, on disks and sockets: writes of 1 to 512 clients", etcdRaft, "`stack-"},
+	{"**The core** with `raftlog`, `rafthttp` and `Config.Yield`, on disks and sockets: writes of 1 to 512 clients", etcdAtBest, "`stack-"},
 	{"The core in memory, with simulated round trips of 100 ms: mean time of steady writes, with as many appends in flight", etcdRaft, "`far-steady`"},
 	{"… if etcd's raft allows more appends in flight, or its caller batches", etcdRaft, "^… mean, if etcd's"},
-	{"The core in memory, with simulated round trips of 100 ms: slowest write of a burst", etcdRaft, "`far-bursts`"},
+	{"The core in memory, with simulated round trips of 100 ms: slowest write in a burst of 150 to 250", etcdRaft, "`far-bursts`"},
 	{"`Node` in memory, with simulated round trips of 100 ms: failovers, median and p99", etcdRaft, "`far-failover`|^… median failover"},
-	{"The core in memory: linearizable reads of 1 or 64 clients", etcdRaft, "`reads-"},
-	{"The core in memory: proposals", etcdRaft, "^the core in memory: a proposal"},
+	{"The core in memory: linearizable reads of 1 or 64 clients", etcdAtBest, "`reads-"},
+	{"The core in memory: proposals", etcdAtBest, "^the core in memory: a proposal"},
 	{"The core with `BackgroundFetch`: slowest write while a follower catches up from a simulated slow disk", etcdRaft, "`coldlog-"},
 	{"Memory of an idle `Node`", etcdRaft, "^memory of an idle `Node`"},
 	{"Memory of an idle `RawNode`", etcdRaft, "^memory of an idle `RawNode`"},
 	{"CPU time of an idle tick", etcdRaft, "^… tick of a leader"},
 	{"**`replica`** on disks and sockets: small writes to one group", bestOfBoth, "`(service-|protobuf-|apart-1x|ordered-)"},
 	{"`replica` on disks and sockets: large commands or states", bestOfBoth, "`(state|size)-"},
-	{"`replica` on disks and sockets: 90 % reads, which in hashicorp/raft are not strictly linearizable", bestOfBoth, "^… (calls, if 90 % are reads|90 % reads)"},
+	{"`replica` on disks and sockets, with round trips of 2 ms: 90 % reads, which in hashicorp/raft are not strictly linearizable", bestOfBoth, "^… (calls, if 90 % are reads|90 % reads)"},
 	{"… if hashicorp/raft reads strictly, with `Barrier`", bestOfBoth, "^… the same.* with `Barrier`"},
 	{"`replica` on disks and sockets: pause when the leader falls silent", bestOfBoth, "`freeze-equal`"},
 	{"`replica` on disks and sockets: writes to 64 groups", "dragonboat", "`apart-64x512`"},

@@ -26,7 +26,7 @@ func TestOverviewGivesTheRangeOfComparableRows(t *testing.T) {
 			for _, ratio := range tt.ratios {
 				table += "| writes (`stack-1x1`) | 1 | 1 | other | " + ratio + " |\n"
 			}
-			want := overview("") + "| " + topics[0].work + " | etcd's raft | " + tt.want + " |\n"
+			want := overview("") + "| " + topics[0].work + " | " + etcdAtBest + " | " + tt.want + " |\n"
 			assert.Equal(t, want, overview(table))
 		})
 	}
