@@ -44,23 +44,26 @@ func (in *inbox) signal() {
 	}
 }
 
-// joinRead adds a call to the next read. It returns nil if limit calls wait already.
-func (in *inbox) joinRead(limit int) *sharedRead {
+// joinRead adds a call to the next read. If limit calls wait already, the call gets a read of its own
+// instead, for Node.admitRead. It counts meanwhile, so that no later call takes its place.
+func (in *inbox) joinRead(limit int) (read *sharedRead, admitted bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if in.reading >= limit {
-		return nil
+	admitted = in.reading < limit
+	if admitted {
+		read = in.nextRead()
+		in.signalRead()
+	} else {
+		read = newSharedRead()
 	}
-	read := in.nextRead()
 	in.reading++
 	read.calls.Add(1)
-	in.signalRead()
-	return read
+	return read, admitted
 }
 
 func (in *inbox) nextRead() *sharedRead {
 	if in.read == nil {
-		in.read = &sharedRead{done: make(chan struct{})}
+		in.read = newSharedRead()
 	}
 	return in.read
 }

@@ -19,13 +19,12 @@ func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
 		return 0, n.stopped()
 	}
 	cancelled := ctx.Done() // other reads may wait until this call leaves, so call no foreign code before that
-	read := n.inbox.joinRead(n.reads.limit)
-	for read == nil {
-		// The node may answer the queued calls at once. So only its goroutine can tell whether too many wait.
-		if err := n.call(ctx, n.reads.checkLimit); err != nil {
+	read, admitted := n.inbox.joinRead(n.reads.limit)
+	if !admitted {
+		if err := n.call(ctx, func(*RawNode) error { return n.admitRead(read) }); err != nil {
+			n.inbox.leaveRead(read)
 			return 0, err
 		}
-		read = n.inbox.joinRead(n.reads.limit)
 	}
 	// All calls would compete for the lock of n.exiting. So a node that stops closes read.done instead.
 	select {
@@ -41,6 +40,20 @@ func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
 	}
 }
 
+// admitRead adds the read of a call beyond the limit, or refuses it. The calls before it may only have been
+// queued, and a sole voter or a leader with a lease answers those at once.
+func (n *Node) admitRead(read *sharedRead) error {
+	if n.reads.full() {
+		n.beginReads()
+		n.settle()
+	}
+	if n.reads.full() {
+		return &ReadDroppedError{Reason: "too many reads are pending"}
+	}
+	n.reads.add(read)
+	return nil
+}
+
 // sharedRead serves the calls of Node.ReadIndex that arrive together: see inbox.read.
 type sharedRead struct {
 	// calls counts the calls that have not given up. It changes only under inbox.mu, as do answered and index.
@@ -51,12 +64,14 @@ type sharedRead struct {
 	done chan struct{}
 }
 
+func newSharedRead() *sharedRead { return &sharedRead{done: make(chan struct{})} }
+
 func (read *sharedRead) abandoned() bool { return read.calls.Load() == 0 }
 
 // nodeReads holds the reads that the node's goroutine has taken from the inbox.
 type nodeReads struct {
 	limit int
-	// taken is nil, except between inbox.take and add. A callback may end the goroutine then, as t.Fatal does.
+	// taken is the read of the last inbox.take while the other calls of that take are handled, or nil.
 	taken *sharedRead
 	// waiting holds reads that have not begun: they have just arrived, or there is no leader.
 	waiting []*sharedRead
@@ -71,16 +86,23 @@ func (nr *nodeReads) add(read *sharedRead) {
 	nr.waiting = append(nr.waiting, read)
 }
 
-// checkLimit returns an error if limit calls wait for a leader or for their round.
-func (nr *nodeReads) checkLimit(*RawNode) error {
+func (nr *nodeReads) addTaken() {
+	if nr.taken != nil {
+		nr.add(nr.taken)
+		nr.taken = nil
+	}
+}
+
+// full reports whether limit calls wait for an answer.
+func (nr *nodeReads) full() bool {
 	calls := countCalls(nr.waiting)
+	if nr.taken != nil {
+		calls += int(nr.taken.calls.Load())
+	}
 	for _, reads := range nr.asked {
 		calls += countCalls(reads)
 	}
-	if calls >= nr.limit {
-		return &ReadDroppedError{Reason: "too many reads are pending"}
-	}
-	return nil
+	return calls >= nr.limit
 }
 
 func countCalls(reads []*sharedRead) (calls int) {
@@ -120,9 +142,7 @@ func (nr *nodeReads) retry(rn *RawNode) {
 
 // stop wakes all calls without an answer.
 func (nr *nodeReads) stop() {
-	if nr.taken != nil {
-		close(nr.taken.done)
-	}
+	nr.addTaken() // a callback may have ended the goroutine, as t.Fatal does
 	for _, reads := range nr.asked {
 		nr.waiting = append(nr.waiting, reads...)
 	}

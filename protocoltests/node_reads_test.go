@@ -153,6 +153,26 @@ func TestNodeDropsNoReadThatItCanAnswerAtOnce(t *testing.T) {
 	})
 }
 
+// If such calls competed for free places, callers that read again at once could keep one of them waiting for ever.
+func TestNodeAdmitsReadsBeyondTheLimitInTheirOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startReader(t, 1)
+		answered := n.read(t.Context())
+		round := n.takeRounds()[0]
+		var early, late chan readResult
+		n.whileBusy(func() {
+			answer := &raftpb.Message{Type: raftpb.MsgReadIndexResp, From: 2, To: 1, Term: 2, Index: 10, Entries: round.Entries}
+			require.NoError(t, n.Step(t.Context(), answer))
+			early, late = n.read(t.Context()), n.read(t.Context())
+		})
+		assert.Equal(t, readResult{index: 10}, <-answered)
+		require.Empty(t, early)
+		assert.ErrorIs(t, (<-late).err, raft.ErrReadDropped)
+		n.answerRound(n.takeRounds()[0], 11)
+		assert.Equal(t, readResult{index: 11}, <-early)
+	})
+}
+
 func TestNodeReadEndsIfACallbackEndsTheGoroutine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startReader(t, 0)
