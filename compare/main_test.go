@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -194,11 +195,12 @@ func TestManualShowsAFullRun(t *testing.T) {
 	require.Contains(t, p.generated, "Medians of", remedy)
 	assert.NotContains(t, p.generated, "of the full one", remedy)
 	assert.NotContains(t, p.generated, "has failed", remedy)
+	rows := regexp.MustCompile(` \*\[\d+ of \d+ rounds [^]]+\]\*`).ReplaceAllString(p.generated, "") // without the marks of disturbed rounds
 	for _, k := range kinds("") {
 		for _, c := range k.cases(1) {
 			assert.NotEmpty(t, c.Headlines, "publish or delete %s", c.Title())
 			for _, h := range c.Headlines {
-				assert.Contains(t, p.generated, "| "+h.Text+" |", remedy)
+				assert.Contains(t, rows, "| "+h.Text+" |", remedy)
 			}
 		}
 	}
