@@ -16,6 +16,9 @@ import (
 // A seed does not repeat the order of goroutines. So a loss counts only if it shows in so many runs of both versions.
 const runsPerLoss = 3
 
+// The harm of faults in 30 seeds can differ by half between two runs of one version. So its further runs have more seeds.
+const seedsPerHarm = "RAFTTEST_SEEDS=120"
+
 // reporters holds the files that make up each TestReport.
 var reporters = map[string][]string{
 	"replica": {"internal/replica/admission/draw_test.go", "internal/replica/admission/harness_test.go"},
@@ -36,7 +39,7 @@ func TestReleaseWorkloads(t *testing.T) {
 				tr.install(t, dir, files...)
 			}
 			t.Parallel()
-			got := next.report(t, dir, *workloadsFlag)
+			got := next.report(t, dir, reporting, *workloadsFlag)
 			for _, old := range olds {
 				t.Run(old.version, func(t *testing.T) {
 					t.Parallel()
@@ -48,7 +51,7 @@ func TestReleaseWorkloads(t *testing.T) {
 }
 
 func compareWorkloads(t *testing.T, dir string, old, next tree, got report) {
-	found := compare(old.report(t, dir, *workloadsFlag), got)
+	found := compare(old.report(t, dir, reporting, *workloadsFlag), got)
 	t.Logf("old is %s, new is %s\n%s", old.version, next.version, found.summary)
 	for _, e := range listed(t) {
 		if e.version == old.version && e.dir == path.Dir(dir) && e.isWorkload() {
@@ -56,13 +59,18 @@ func compareWorkloads(t *testing.T, dir string, old, next tree, got report) {
 			maps.DeleteFunc(found.losses, func(c class, _ string) bool { return c.test == e.test })
 		}
 	}
+	mode := reporting
+	if len(got.harms()) > 0 {
+		mode += " " + seedsPerHarm
+	}
 	for i := 1; i < runsPerLoss && len(found.losses) > 0; i++ {
 		var suspects []string
 		for c := range found.losses {
 			suspects = append(suspects, c.test)
 		}
 		pattern := exactly(suspects...)
-		again := compare(old.report(t, dir, pattern), next.report(t, dir, pattern))
+		again := compare(old.report(t, dir, mode, pattern), next.report(t, dir, mode, pattern))
+		t.Logf("run %d of the suspects\n%s", i+1, again.summary)
 		maps.DeleteFunc(found.losses, func(c class, _ string) bool { return again.losses[c] == "" })
 	}
 	described := ""
@@ -81,8 +89,8 @@ type report struct {
 	outcomes map[class]workload.Outcome
 }
 
-func (tr tree) report(t *testing.T, dir, pattern string) report {
-	r := report{run: tr.test(t, dir, reporting, "-run="+pattern), outcomes: map[class]workload.Outcome{}}
+func (tr tree) report(t *testing.T, dir, mode, pattern string) report {
+	r := report{run: tr.test(t, dir, mode, "-run="+pattern), outcomes: map[class]workload.Outcome{}}
 	if !r.run.passed {
 		t.Fatalf("the workloads do not run on %s:\n%s", tr.version, r.run.failures())
 	}
