@@ -56,13 +56,16 @@ func drawPatience(random *rand.Rand) time.Duration {
 	return pick(random, []time.Duration{0, upTo(random, 4*maxLatency), upTo(random, electionTimeout), upTo(random, electionTimeout), time.Hour})
 }
 
-// try makes a call, which may fail only because of its timeout or a crash.
+// errAtLimit is the result of a read that was refused with cause.
+var errAtLimit = errors.New("refused at MaxPendingReads")
+
+// try makes a call, which may fail only because of its timeout, a crash, or the limit of reads.
 func (p *process) try(timeout time.Duration, call func(*process, context.Context) error) {
 	ctx, cancel := context.WithTimeout(p.ctx, timeout)
 	defer cancel()
 	err := call(p, ctx)
 	crashed := p.ctx.Err() != nil && errors.Is(err, raft.ErrStopped)
-	if !crashed && !errors.Is(err, ctx.Err()) {
+	if !crashed && !errors.Is(err, ctx.Err()) && !errors.Is(err, errAtLimit) {
 		assert.NoError(p.c.t, err, "a call on member %d", p.id)
 	}
 }
@@ -94,7 +97,14 @@ func (p *process) read(ctx context.Context, client int) error {
 // readIndex also notices a stale index if the member has applied more by chance.
 func (p *process) readIndex(ctx context.Context) (uint64, error) {
 	floor := p.c.history.highest.Load()
+	endedBefore := p.readsEnded.Load()
+	p.readsBegun.Add(1)
+	defer p.readsEnded.Add(1)
 	index, err := p.node.ReadIndex(ctx)
+	concurrent := p.readsBegun.Load() - endedBefore - 1
+	if limit := int64(p.c.options.MaxPendingReads); errors.Is(err, raft.ErrReadDropped) && limit > 0 && concurrent >= limit {
+		return 0, errAtLimit
+	}
 	if err == nil && index < floor {
 		return 0, fmt.Errorf("stale read: the index is %d, but entry %d was applied before the call", index, floor)
 	}

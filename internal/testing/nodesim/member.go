@@ -45,6 +45,9 @@ type process struct {
 	// pauseAtClock, if not 0, is the length of a pause that begins just after the Node reads its clock.
 	pauseAtClock atomic.Int64
 
+	// readsBegun and readsEnded count the calls of ReadIndex.
+	readsBegun, readsEnded atomic.Int64
+
 	writes atomic.Uint64
 	// Only handleReadys uses the other fields.
 	conf              *raftpb.ConfState

@@ -88,6 +88,9 @@ func (c *cluster) checkReadsAreQuick() {
 			})
 		}
 		readers.Wait()
+		if c.options.MaxPendingReads > 0 {
+			time.Sleep(quickRead) // reads whose callers gave up still count at the leader until their round ends
+		}
 	}
 }
 

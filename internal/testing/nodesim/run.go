@@ -28,13 +28,21 @@ const (
 	minVoters = 3
 )
 
-// Run runs one seed with so many faults. It fails t if the cluster breaks a rule.
-func Run(t *testing.T, seed uint64, faults int) {
+// Options describe one run.
+type Options struct {
+	Seed   uint64
+	Faults int
+	// MaxPendingReads, if not 0, is a limit that the readers reach. Otherwise no read may be refused.
+	MaxPendingReads int
+}
+
+// Run fails t if the cluster breaks a rule.
+func Run(t *testing.T, o Options) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, seed)
+		c := newCluster(t, o)
 		clients := c.startClients()
 		defer clients.stop()
-		for range faults {
+		for range o.Faults {
 			c.injectFault()
 			time.Sleep(upTo(c.random, 2*electionTimeout))
 		}
@@ -64,14 +72,15 @@ type cluster struct {
 	calls sync.WaitGroup
 }
 
-func newCluster(t *testing.T, seed uint64) *cluster {
-	random := rand.New(rand.NewPCG(seed, 0))
+func newCluster(t *testing.T, o Options) *cluster {
+	random := rand.New(rand.NewPCG(o.Seed, 0))
 	c := &cluster{t: t, random: random, history: newHistory(t)}
 	c.options = raft.Config{
 		LeaseReads:      random.IntN(2) == 0,
 		BackgroundFetch: random.IntN(2) == 0,
 		FollowerCommit:  random.IntN(4) == 0,
 		MaxInflightMsgs: pick(random, []int{40, 256}),
+		MaxPendingReads: o.MaxPendingReads,
 	}
 	c.plainTicks = !c.options.LeaseReads && random.IntN(2) == 0
 	var voters []uint64
