@@ -23,6 +23,9 @@ func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
 	if !admitted {
 		if err := n.call(ctx, func(*RawNode) error { return n.admitRead(read) }); err != nil {
 			n.inbox.leaveRead(read)
+			if err == ctx.Err() {
+				return 0, n.readIncomplete(err)
+			}
 			return 0, err
 		}
 	}
@@ -36,8 +39,12 @@ func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
 		return read.index, nil
 	case <-cancelled:
 		n.inbox.leaveRead(read)
-		return 0, fmt.Errorf("raft: ReadIndex did not complete: %s: %w", n.readsWaitFor(), ctx.Err())
+		return 0, n.readIncomplete(ctx.Err())
 	}
+}
+
+func (n *Node) readIncomplete(cause error) error {
+	return fmt.Errorf("raft: ReadIndex did not complete: %s: %w", n.readsWaitFor(), cause)
 }
 
 // admitRead adds the read of a call beyond the limit, or refuses it. The calls before it may only have been

@@ -173,6 +173,23 @@ func TestNodeAdmitsReadsBeyondTheLimitInTheirOrder(t *testing.T) {
 	})
 }
 
+func TestNodeSaysWhatAQueuedReadWaitedFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startReader(t, 1)
+		ctx, cancel := context.WithCancel(t.Context())
+		var within, beyond chan readResult
+		n.whileBusy(func() {
+			within, beyond = n.read(ctx), n.read(ctx)
+			cancel()
+		})
+		for _, result := range []chan readResult{within, beyond} {
+			err := (<-result).err
+			assert.ErrorIs(t, err, context.Canceled)
+			assert.ErrorContains(t, err, "this member is busy")
+		}
+	})
+}
+
 func TestNodeReadEndsIfACallbackEndsTheGoroutine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startReader(t, 0)
