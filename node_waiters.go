@@ -21,10 +21,10 @@ func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
 	cancelled := ctx.Done() // other reads may wait until this call leaves, so call no foreign code before that
 	read, admitted := n.inbox.joinRead(n.reads.limit)
 	if !admitted {
-		if err := n.call(ctx, func(*RawNode) error { return n.admitRead(read) }); err != nil {
+		if err := n.call(doneOnly{context.Background(), cancelled}, func(*RawNode) error { return n.admitRead(read) }); err != nil {
 			n.inbox.leaveRead(read)
-			if err == ctx.Err() {
-				return 0, n.readIncomplete(err)
+			if err == context.Canceled {
+				return 0, n.readIncomplete(ctx.Err())
 			}
 			return 0, err
 		}
@@ -40,6 +40,23 @@ func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
 	case <-cancelled:
 		n.inbox.leaveRead(read)
 		return 0, n.readIncomplete(ctx.Err())
+	}
+}
+
+// doneOnly ends with a caller's context, but runs none of its code.
+type doneOnly struct {
+	context.Context
+	done <-chan struct{}
+}
+
+func (c doneOnly) Done() <-chan struct{} { return c.done }
+
+func (c doneOnly) Err() error {
+	select {
+	case <-c.done:
+		return context.Canceled
+	default:
+		return nil
 	}
 }
 

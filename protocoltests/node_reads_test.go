@@ -254,6 +254,37 @@ func TestNodeSlowContextHoldsUpNoOtherRead(t *testing.T) {
 	})
 }
 
+// slowLater is a context whose Done is quick only in the first call.
+type slowLater struct {
+	slowCaller
+	called atomic.Bool
+}
+
+func (c *slowLater) Done() <-chan struct{} {
+	if c.called.Swap(true) {
+		return c.slowCaller.Done()
+	}
+	return c.Context.Done()
+}
+
+func TestNodeSlowContextBeyondTheLimitHoldsUpNoOtherRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startClocked(t, func(c *raft.Config) {
+			c.MaxPendingReads, c.LeaseReads = 1, false
+			c.Storage = storageOf(t, &raftpb.HardState{Term: 2, Commit: 10}, []uint64{1})
+		})
+		require.NoError(t, n.Campaign(t.Context()))
+		n.settle()
+		n.whileBusy(func() {
+			n.read(t.Context())
+			n.read(&slowLater{slowCaller: slowCaller{t.Context(), n.Done()}})
+		})
+		other := n.read(t.Context())
+		require.Len(t, other, 1)
+		assert.NoError(t, (<-other).err)
+	})
+}
+
 func TestNodeWaitAppliedNeedsNoIdleNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startReader(t, 0)
