@@ -53,6 +53,45 @@ func TestStallWithoutLeaderIsLoggedOnce(t *testing.T) {
 	}
 }
 
+func TestOutageLogsItsBeginningAndItsEnd(t *testing.T) {
+	for name, tt := range map[string]struct {
+		config  func(*raft.Config)
+		timeout func(l *testMember)
+	}{
+		"no response":       {func(*raft.Config) {}, func(l *testMember) { l.ticks(20) }},
+		"without pre-votes": {noPreVote, func(l *testMember) { l.ticks(20) }},
+		"rejected pre-votes": {func(*raft.Config) {}, func(l *testMember) {
+			l.ticks(20)
+			l.receive(&raftpb.Message{Type: raftpb.MsgPreVoteResp, From: 2, Term: l.Status().Term, Reject: true})
+			l.receive(&raftpb.Message{Type: raftpb.MsgPreVoteResp, From: 3, Term: l.Status().Term, Reject: true})
+		}},
+		"a candidate that hears no votes": {noCheckQuorum, func(l *testMember) {
+			l.receive(&raftpb.Message{Type: raftpb.MsgVote, From: 2, Term: l.Status().Term + 1})
+		}},
+		"rare proposals": {func(*raft.Config) {}, func(l *testMember) {
+			l.ticks(40)
+			require.ErrorIs(t, l.Propose([]byte("x")), raft.ErrProposalDropped)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var log errorLog
+			l := startMember(t, stored{term: 1, config: func(c *raft.Config) {
+				tt.config(c)
+				c.Logger = slog.New(slog.NewTextHandler(&log, nil))
+			}})
+			for outage := range 2 {
+				before := log.count("\n")
+				for range 200 {
+					tt.timeout(l)
+				}
+				assert.InDelta(t, 10, log.count("\n")-before, 1, "ten lines, and perhaps the warning")
+				l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, Term: l.Status().Term + 1})
+				assert.Equal(t, outage+1, log.count("following a leader"))
+			}
+		})
+	}
+}
+
 func TestStallForMissingEntriesIsReportedWhileApplying(t *testing.T) {
 	l := lagging(t, stored{})
 	for range 100 {

@@ -64,7 +64,7 @@ var (
 	// recorded, and a recording holds the errors of a Storage as inputs.
 	unrecordedTypes = regexp.MustCompile(`^\*?([nN]ode\w*|\w+Waiters?|MemoryStorage)$`)
 	// unrecordedCalls matches functions that only log or panic. The text of a panic is not recorded.
-	unrecordedCalls = regexp.MustCompile(`^panic$|\.logger\(\)|\.(logger|logOnce|campaignRefused)$`)
+	unrecordedCalls = regexp.MustCompile(`^panic$|\.logger\(\)|\.(logger|logOnce|logRoutine|campaignRefused)$`)
 )
 
 // textsOfCalls returns the quoted strings that these functions can reach, outside logging and panics.
