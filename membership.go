@@ -109,6 +109,7 @@ func (r *raft) confChangedAsLeader() {
 		r.reads.leased = false
 		r.reads.roundStarts = nil
 		r.answerReads()
+		r.askPromoted(former)
 	}
 }
 

@@ -515,6 +515,16 @@ func TestRestartRefusesACommittedTailOfALowerTerm(t *testing.T) {
 	require.NoError(t, disk.Save(nil, entries(11, 4), &raftpb.HardState{Term: 4, Commit: 11}))
 	_, err = raft.NewRawNode(cfg)
 	require.ErrorIs(t, err, raft.ErrDataLoss, "a forced cluster has committed the tail")
+
+	// This is the way out for a program that has made up such a log.
+	madeUp := raft.NewMemoryStorage()
+	require.NoError(t, madeUp.Save(snapshotOf(3, 8), entries(9, 2, 2, 4), &raftpb.HardState{Term: 4, Commit: 11}))
+	_, err = madeUp.CreateSnapshot(11, snapshotOf(3, 8).Metadata.ConfState, nil)
+	require.NoError(t, err)
+	require.NoError(t, madeUp.Compact(11))
+	_, err = raft.NewRawNode(&raft.Config{ID: 1, Storage: madeUp, Applied: 11})
+	require.NoError(t, err)
+
 	require.NoError(t, disk.Save(nil, entries(9, 3, 3, 4), nil))
 	_, err = raft.NewRawNode(cfg)
 	require.NoError(t, err)

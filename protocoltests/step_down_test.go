@@ -86,6 +86,17 @@ func TestElectionLastEntriesAreNotSentInVain(t *testing.T) {
 		l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 3, Term: 9})
 		assert.EqualValues(t, 1, l.lastSentTo(2))
 	})
+	t.Run("they would have to be read", func(t *testing.T) {
+		l := startLeader(t, stored{log: []uint64{1, 1, 1}, commit: 3, learners: []uint64{4}, voters: []uint64{1, 2, 3}})
+		term := l.Status().Term
+		require.NoError(t, l.RawNode.Step(&raftpb.Message{Type: raftpb.MsgAppResp, From: 4, To: 1, Term: term, Index: 3, Reject: true}))
+		require.EqualValues(t, 1, progressOf(t, l.RawNode, 4).Next)
+		require.NoError(t, l.Propose([]byte("x")))
+		l.allSent = nil
+		corehooks.Of(l.RawNode).StepDown()
+		assert.Zero(t, l.lastSentTo(4), "the vote of this member would wait for its disk")
+		assert.Equal(t, l.BasicStatus().LastIndex, l.lastSentTo(2))
+	})
 	t.Run("the window is full", func(t *testing.T) {
 		l := startLeader(t, stored{config: func(c *raft.Config) { c.MaxInflightMsgs = 2 }})
 		l.proposeSingly(5)

@@ -175,8 +175,8 @@ var heldOutReplication = []Mutant{
 		Number: "H135", Name: "learners-hear-no-heartbeat", File: "replication.go",
 		Change:   "Only voters get heartbeats. Learners lose their leader, and missing entries are not sent again.",
 		Expected: rules(Liveness),
-		Old:      "pr.ID != r.id {\n\t\t\tr.sendHeartbeat(pr, context)",
-		New:      "pr.ID != r.id && !pr.Learner() {\n\t\t\tr.sendHeartbeat(pr, context)",
+		Old:      "selected(pr) {\n\t\t\tr.sendHeartbeat(pr, context)",
+		New:      "selected(pr) && !pr.Learner() {\n\t\t\tr.sendHeartbeat(pr, context)",
 	},
 	{
 		Number: "H136", Name: "check-quorum-counts-all-members", File: "progress/table.go",
