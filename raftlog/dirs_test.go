@@ -1,6 +1,7 @@
 package raftlog_test
 
 import (
+	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -80,5 +81,32 @@ func TestLogInNewDirectoriesSurvivesAKillDuringOpen(t *testing.T) {
 		log, err = raftlog.Open(path, options(fs))
 		require.NoError(t, err, "killed after operation %d", last)
 		require.True(t, log.Has(1), "killed after operation %d", last)
+	}
+}
+
+// unsyncedParent fails each sync of one directory.
+type unsyncedParent struct {
+	raftlog.FS
+	dir string
+	err error
+}
+
+func (u unsyncedParent) SyncDir(dir string) error {
+	if dir == u.dir {
+		return &os.PathError{Op: "open", Path: dir, Err: u.err}
+	}
+	return u.FS.SyncDir(dir)
+}
+
+// An administrator has made the directory, in one that the process may pass through, but not read.
+func TestOpenNeedsNoAccessToParent(t *testing.T) {
+	for cause, want := range map[error]error{os.ErrPermission: nil, syscall.EIO: syscall.EIO} {
+		parent := t.TempDir()
+		require.NoError(t, os.Mkdir(filepath.Join(parent, "log"), 0o700))
+		log, err := raftlog.Open(filepath.Join(parent, "log"), options(unsyncedParent{raftlog.OS(), parent, cause}))
+		require.ErrorIs(t, err, want)
+		if err == nil {
+			require.NoError(t, log.Close())
+		}
 	}
 }

@@ -14,7 +14,7 @@ var (
 	ErrNotLog = errors.New("raftlog: not the directory of a log")
 	// ErrFull: there is no disk space for new entries. Nothing was written; write the same batches again
 	// later. Batches without entries may still fit, so that groups can be compacted. The error also
-	// matches ErrFull if the log cannot open its next file; its text then names the cause.
+	// matches ErrFull if the log cannot create or open its next file; its text then names the cause.
 	ErrFull = errors.New("raftlog: the disk is full")
 	// ErrOrder: batches were passed to Log.Write out of order. Nothing was written, for one of these reasons:
 	//   - a batch was already written;

@@ -256,3 +256,76 @@ func (s slowOpens) Open(name string, create bool) (raftlog.File, error) {
 	}
 	return s.FS.Open(name, create)
 }
+
+func TestOnlyAFullDiskIsCalledFull(t *testing.T) {
+	for cause, text := range map[error]string{
+		syscall.ENOSPC: "the disk is full",
+		syscall.ENOENT: "the log cannot grow",
+		syscall.EIO:    "the log cannot grow",
+		syscall.EROFS:  "the log cannot grow",
+	} {
+		fs := memfs.New()
+		log := openLog(t, fs)
+		fs.OpenFault = func(name string) error {
+			if filepath.Ext(name) == ".new" {
+				return cause
+			}
+			return nil
+		}
+		_, err := fill(t, log, 1, 1, 20_000)
+		for _, err := range []error{err, log.Full(), log.MakeRoom()} {
+			require.ErrorIs(t, err, raftlog.ErrFull)
+			require.ErrorIs(t, err, cause)
+			require.ErrorContains(t, err, text)
+			require.Equal(t, cause == syscall.ENOSPC, strings.Contains(err.Error(), "full"), err)
+		}
+	}
+}
+
+// limitedDescriptors refuses to open more than so many files at once. A sync of a directory needs one, too.
+type limitedDescriptors struct {
+	raftlog.FS
+	free *atomic.Int64
+}
+
+type descriptor struct {
+	raftlog.File
+	free *atomic.Int64
+}
+
+func (l limitedDescriptors) Open(name string, create bool) (raftlog.File, error) {
+	if l.free.Load() == 0 {
+		return nil, syscall.EMFILE
+	}
+	f, err := l.FS.Open(name, create)
+	if err != nil {
+		return nil, err
+	}
+	l.free.Add(-1)
+	return descriptor{f, l.free}, nil
+}
+
+func (l limitedDescriptors) SyncDir(dir string) error {
+	if l.free.Load() == 0 {
+		return syscall.EMFILE
+	}
+	return l.FS.SyncDir(dir)
+}
+
+func (f descriptor) Close() error {
+	f.free.Add(1)
+	return f.File.Close()
+}
+
+func TestOpenNeedsOneDescriptorForEachFile(t *testing.T) {
+	fs := limitedDescriptors{memfs.New(), new(atomic.Int64)}
+	fs.free.Store(100)
+	log := openLog(t, fs)
+	for i := range 20 {
+		require.NoError(t, save(log, 1, entry(i+1, 20_000)))
+	}
+	used := 100 - fs.free.Load()
+	require.NoError(t, log.Close())
+	fs.free.Store(used)
+	require.NoError(t, openLog(t, fs).Close())
+}

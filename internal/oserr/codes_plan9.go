@@ -6,4 +6,6 @@ var (
 	noRoom        []error
 	noDescriptors = []error{syscall.EMFILE}
 	inUse         = []error{syscall.EBUSY}
+	refused       []error
+	badSocket     = []error{syscall.EINVAL}
 )

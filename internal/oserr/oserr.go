@@ -1,4 +1,4 @@
-// Package oserr recognizes the errors of file operations that may pass by themselves, on all systems.
+// Package oserr recognizes kinds of system errors, whose codes and texts differ between systems.
 // It does not say whether an operation is safe to repeat: a failed sync never is.
 package oserr
 
@@ -19,6 +19,22 @@ func NoDescriptors(err error) bool { return isAny(err, noDescriptors) }
 // renames, replaces nor deletes such a file, and for some of these cases only says "access denied".
 func InUse(err error) bool { return isAny(err, inUse) || errors.Is(err, fs.ErrPermission) }
 
+// Refused reports whether nothing listens at a dialed address.
+func Refused(err error) bool { return isAny(err, refused) }
+
+// BadSocket reports whether a socket is closed or of the wrong kind, so that it will never work.
+func BadSocket(err error) bool { return isAny(err, badSocket) }
+
 func isAny(err error, kinds []error) bool {
 	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
 }
+
+// Obstruction is an error that matches raftlog.ErrFull, although its cause is no lack of disk space.
+type Obstruction struct {
+	Text    string
+	Matches []error
+}
+
+func (e *Obstruction) Error() string { return e.Text }
+
+func (e *Obstruction) Unwrap() []error { return e.Matches }
