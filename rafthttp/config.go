@@ -146,8 +146,9 @@ type Config struct {
 	//   - Error: an operator must act, because this member was removed, or because a message or
 	//     snapshot is too large.
 	//
-	// While a stream cannot connect, each cause is logged once. Causes that a stopped peer explains, such as
-	// a proxy's status 502, 503 or 504, have the level Info.
+	// While a stream cannot connect, or snapshots keep failing, each cause is logged once. Causes that a stopped
+	// peer explains, such as a proxy's status 502, 503 or 504, have the level Info. Other warnings repeat while
+	// their cause lasts, after pauses that grow from ten seconds to an hour.
 	Logger *slog.Logger
 
 	// MaxFrameSize limits the encoded size of a message in bytes, for sending and receiving. Only

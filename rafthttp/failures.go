@@ -10,8 +10,9 @@ import (
 	"net/http"
 	"regexp"
 	"strconv"
-	"strings"
 	"time"
+
+	"github.com/raft/raft/internal/oserr"
 )
 
 // handshakeError is a failure, other than a refusal, between opening a connection and its first frame.
@@ -29,28 +30,72 @@ func (e *statusError) Error() string {
 	return fmt.Sprintf("the peer's URL does not lead to a Raft member: the handshake response is %q: %.200q", e.status, e.body)
 }
 
-// maxCauses limits the memory of a failureLog.
+// maxCauses limits the memory of a causeSet.
 const maxCauses = 64
 
-// failureLog logs each cause of a stream's failures once, even if causes alternate.
-type failureLog struct {
-	log    *slog.Logger
-	logged map[string]bool
-}
+// causeSet has the causes that were logged since the last success. So each is logged once, even if causes alternate.
+type causeSet map[string]bool
 
-func (l *failureLog) reset() { clear(l.logged) }
-
-func (l *failureLog) add(err error) {
+// add adds the cause of err, and reports whether it is new.
+func (s *causeSet) add(err error) (isNew bool) {
 	cause := causeOf(err)
-	if l.logged[cause] {
-		return
+	if (*s)[cause] {
+		return false
 	}
-	if len(l.logged) == maxCauses {
-		l.reset()
+	if *s == nil || len(*s) == maxCauses {
+		*s = causeSet{}
 	}
-	l.logged[cause] = true
-	logFailure(l.log, err)
+	(*s)[cause] = true
+	return true
 }
+
+// maxBriefConnections is the number of brief connections in a row that a streamLog logs.
+const maxBriefConnections = 3
+
+// streamLog logs the connections and failures of a stream. A fault may break each connection soon after it is made.
+// Then streamLog logs no further ones, until one has lasted.
+type streamLog struct {
+	log *slog.Logger
+	// A connection is brief if it ends before it has lasted for this time.
+	lasting time.Duration
+	brief   int // the number of brief connections in a row
+	causes  causeSet
+}
+
+// connected is called when a connection is made. Call the result when it ends.
+func (l *streamLog) connected() (ended func()) {
+	start, logged := time.Now(), make(chan struct{})
+	announce := func() {
+		l.log.Info("connected to peer")
+		close(logged)
+	}
+	var delayed *time.Timer
+	if l.brief < maxBriefConnections {
+		announce()
+	} else {
+		delayed = time.AfterFunc(l.lasting, announce)
+	}
+	return func() {
+		if delayed != nil && delayed.Stop() {
+			return
+		}
+		<-logged
+		l.causes = nil
+		l.brief++
+		if time.Since(start) >= l.lasting {
+			l.brief = 0
+		}
+	}
+}
+
+func (l *streamLog) failed(err error) {
+	if l.causes.add(err) {
+		logFailure(l.log, err)
+	}
+}
+
+// lastingConnection is longer than any timeout needs to end a connection that does not work.
+func (c *Config) lastingConnection() time.Duration { return 2 * (c.IdleTimeout + c.WriteTimeout) }
 
 // varyingText matches the parts of an error that may differ in each attempt: times, ports and quoted input.
 var varyingText = regexp.MustCompile(`[0-9]+|".*"`)
@@ -75,7 +120,7 @@ func causeOf(err error) string {
 		return "no progress"
 	case isTimeout(err):
 		return stage + "timeout"
-	case isDisconnect(err), strings.HasSuffix(err.Error(), "connection refused"): // a peer that stops causes both
+	case isDisconnect(err), oserr.Refused(err): // a peer that stops causes both
 		return stage + "closed"
 	default:
 		return varyingText.ReplaceAllString(err.Error(), "")
@@ -139,7 +184,7 @@ func (w *streamWriter) warnIfOnlyBulkFails(lasted time.Duration, err error) {
 		return
 	}
 	cfg := &w.t.cfg
-	worked := lasted > 2*(cfg.IdleTimeout+cfg.WriteTimeout)
+	worked := lasted > cfg.lastingConnection()
 	if worked || w.lone.control != control.Connects {
 		w.lone = loneFailures{control: control.Connects, since: time.Now()}
 	}

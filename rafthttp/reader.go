@@ -77,7 +77,7 @@ func (r *progressReader) Read(b []byte) (int, error) {
 	n, err := r.Reader.Read(b)
 	r.arrived += n
 	if r.arrived > 0 && r.arrived >= r.step {
-		r.arrived = 0
+		r.arrived %= max(1, r.step) // the rest counts for the next step, or large packets would raise the least rate
 		r.progressed.Store(true)
 	}
 	return n, err

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -209,6 +210,7 @@ func testLinks(t *testing.T, newSender, newReceiver constructor, links ...slowLi
 }
 
 func TestSlowLink(t *testing.T) {
+	tier.Slow(t)
 	testLinks(t, newPresent, newPresent, slowLinks...)
 	testLinks(t, newPresent, newPresent, slowLink{rate: 4000, buffer: 256 << 10, burst: 128 << 10})
 }
@@ -257,4 +259,21 @@ func TestCrawlingConnectionIsClosed(t *testing.T) {
 			require.Equal(t, tt.closed, from.unreachableCount(2) > before)
 		})
 	}
+}
+
+// Three packets of this size are more than the 4,000 bytes that must arrive within WriteTimeout.
+func TestLargePacketsDoNotRaiseTheLeastRate(t *testing.T) {
+	const packet, packets = 1460, 1000
+	in := &inbound{}
+	in.reportInterval = DefaultWriteTimeout / reportsPerTimeout
+	r := newProgressReader(strings.NewReader(strings.Repeat("x", packet*packets)), in)
+	steps := 0
+	for range packets {
+		_, err := r.Read(make([]byte, packet))
+		require.NoError(t, err)
+		if in.progressed.Swap(false) {
+			steps++
+		}
+	}
+	require.Equal(t, packet*packets/r.step, steps)
 }

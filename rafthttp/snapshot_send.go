@@ -29,6 +29,7 @@ type transfers struct {
 	// The pause is needed because Raft sends the snapshot again as soon as it learns of a failure.
 	backoff   backoff
 	notBefore time.Time
+	causes    causeSet
 }
 
 // pause waits until the next transfer may start, or ctx ends.
@@ -39,6 +40,20 @@ func (s *transfers) pause(ctx context.Context) {
 	if wait > 0 {
 		s.retryNow.await(ctx, wait)
 	}
+}
+
+// levelOf returns the level at which to log a failed transfer. Raft repeats it for as long as its cause lasts.
+func (s *transfers) levelOf(err error) slog.Level {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	isNew := s.causes.add(err)
+	switch {
+	case !isNew:
+		return slog.LevelDebug
+	case errors.Is(err, ErrTooLarge):
+		return slog.LevelError // the transfer will fail again until someone raises a limit
+	}
+	return slog.LevelWarn
 }
 
 func (s *transfers) begin(end context.CancelCauseFunc) bool {
@@ -66,6 +81,7 @@ func (s *transfers) finish(err error) {
 		}
 		return
 	}
+	s.causes = nil
 	s.backoff.reset()
 	s.notBefore = time.Time{}
 	s.counts.Sent++
@@ -123,11 +139,7 @@ func (t *Transport) startSnapshot(p *peer, m *raftpb.Message, body io.ReadCloser
 			return
 		}
 		if err != nil {
-			level := slog.LevelWarn
-			if errors.Is(err, ErrTooLarge) {
-				level = slog.LevelError // the transfer will fail again until someone raises a limit
-			}
-			t.cfg.Logger.Log(ctx, level, "sending a snapshot failed", "peer", p.id, "err", err)
+			t.cfg.Logger.Log(ctx, p.snapshots.levelOf(err), "sending a snapshot failed", "peer", p.id, "err", err)
 			t.reports.snapshot(p.id, raft.SnapshotFailure)
 			return
 		}

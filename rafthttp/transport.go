@@ -292,8 +292,12 @@ func (t *Transport) refuse(err error, from uint64, remote string) error {
 	refused.By = t.cfg.ID
 	t.mu.Lock()
 	t.refused[refused.Reason]++
+	key := "refused " + string(refused.Reason)
+	if t.peers[from] != nil { // strangers share a key, because they can claim any id
+		key = fmt.Sprint(key, " ", from)
+	}
 	t.mu.Unlock()
-	t.log.logByKey(slog.LevelWarn, "refused "+string(refused.Reason), "refused a peer", "reason", string(refused.Reason),
+	t.log.logByKey(slog.LevelWarn, key, "refused a peer", "reason", string(refused.Reason),
 		"peer", from, "remote", remote, "detail", refused.Message)
 	return refused
 }

@@ -48,14 +48,12 @@ func newStreamWriter(p *peer, kind streamKind) *streamWriter {
 
 // run connects and writes, again and again, until ctx ends or the peer is removed.
 func (w *streamWriter) run(ctx context.Context) {
-	log := w.t.cfg.Logger.With("peer", w.p.id, "stream", w.kind.String())
+	log := &streamLog{log: w.t.cfg.Logger.With("peer", w.p.id, "stream", w.kind.String()), lasting: w.t.cfg.lastingConnection()}
 	wait := newBackoff(&w.t.cfg)
-	failures := failureLog{log: log, logged: make(map[string]bool)}
 	for {
 		lasted, err := w.connectAndWrite(ctx, log)
 		if lasted > wait.max {
 			wait.reset()
-			failures.reset()
 		}
 		if ctx.Err() != nil || errors.Is(err, errRetired) {
 			w.dropWaiting()
@@ -68,7 +66,7 @@ func (w *streamWriter) run(ctx context.Context) {
 		w.dropWaiting()
 		w.warnIfOneWay(lasted > 0, err)
 		w.warnIfOnlyBulkFails(lasted, err)
-		failures.add(err)
+		log.failed(err)
 		if w.retryNow.await(ctx, wait.after(err)) {
 			wait.reset() // the peer may still be starting, so try again soon
 		}
@@ -92,7 +90,7 @@ func (w *streamWriter) dropWaiting() {
 
 // connectAndWrite connects, and writes until the connection ends. It returns how long the
 // connection existed.
-func (w *streamWriter) connectAndWrite(ctx context.Context, log *slog.Logger) (lasted time.Duration, err error) {
+func (w *streamWriter) connectAndWrite(ctx context.Context, log *streamLog) (lasted time.Duration, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	if retired := w.begin(cancel); retired {
@@ -102,11 +100,12 @@ func (w *streamWriter) connectAndWrite(ctx context.Context, log *slog.Logger) (l
 	if err == nil {
 		start := time.Now()
 		w.connected(start)
-		log.Info("connected to peer")
+		ended := log.connected()
 		o := listen(ctx, c, w.p.id)
 		err = w.write(o)
 		o.close()
 		lasted = time.Since(start)
+		ended()
 	}
 	if cause := context.Cause(ctx); cause != nil {
 		err = cause
