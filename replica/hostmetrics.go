@@ -43,7 +43,7 @@ type HostMetrics struct {
 	// LogBytes is the number of bytes written, and LogTime the time that it took.
 	LogWrites, LogBytes uint64
 	LogTime             time.Duration
-	// LogFull reports that the disk has no space for the log, so commands are refused with ErrFull.
+	// LogFull reports that the log cannot grow, usually because the disk is full, so commands are refused with ErrFull.
 	LogFull bool
 	// Backlog counts the committed entries that the state machines of all groups have not applied yet.
 	Backlog uint64

@@ -32,7 +32,7 @@ type Metrics struct {
 	// Host.
 	LogWrites, LogBytes uint64
 	LogTime             time.Duration
-	// LogFull reports that the disk has no space for the log, so commands are refused with ErrFull.
+	// LogFull reports that the log cannot grow, usually because the disk is full, so commands are refused with ErrFull.
 	LogFull bool
 	// LogSize is the size of the log's files in bytes, and SnapshotSize that of the newest snapshot.
 	LogSize, SnapshotSize int64

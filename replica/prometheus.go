@@ -94,7 +94,7 @@ func (p *page) addCommon(m *Metrics, backlog uint64) {
 	p.counter("log_written_bytes_total", "Bytes written to the Raft log.", m.LogBytes)
 	p.counter("log_write_seconds_total", "Time spent writing and syncing the Raft log.", m.LogTime.Seconds())
 	p.counter("checksum_errors_total", "Peer connections closed because data was corrupted in transit.", m.ChecksumErrors)
-	p.gauge("log_full", "1 if there is no disk space left for the Raft log.", oneIf(m.LogFull))
+	p.gauge("log_full", "1 if the Raft log cannot grow, usually because the disk is full.", oneIf(m.LogFull))
 	p.gauge("log_size_bytes", "Total size of the Raft log files.", m.LogSize)
 	p.gauge("log_spare_size_bytes", "Total size of the unused Raft log files that are kept for reuse.", m.LogSpareSize)
 	p.gauge("snapshot_size_bytes", "Size of the newest snapshot, summed over all groups.", m.SnapshotSize)

@@ -70,7 +70,7 @@ func (s *State) Unreachable() []string {
 // troubles describes each of these members that cannot be reached.
 func (s *State) troubles(members []uint64) (all []string) {
 	for _, id := range members {
-		if trouble := s.world.Contact(id).Trouble; id != s.self() && trouble != "" {
+		if trouble := s.Trouble(id); id != s.self() && trouble != "" {
 			all = append(all, fmt.Sprintf("member %d cannot be reached (%s)", id, trouble))
 		}
 	}

@@ -30,7 +30,7 @@
 //
 // Rule 6 is in package host, and rule 7 in package wire. state.go says which event goes where in each phase.
 // joining.go, removal.go and split.go lead a member in and out, members.go reads the members from the log, and
-// advice.go and advice_peers.go have the texts for operators.
+// advice.go and advice_peers.go have the texts for operators. stray.go explains a bootstrap that the others have given up.
 //
 // # Rare cases
 //
@@ -45,6 +45,8 @@
 //   - Suppose that a group adds a host of another cluster by mistake, and host B joins the group later. B may then
 //     keep using the other cluster's addresses, and report that healthy hosts do not answer. Correct the mistake, and
 //     restart B.
+//   - With Peers, a member may be the only one to complete a bootstrap, if its volume is swapped at that moment. When the
+//     volume comes back, its status says to move the directory aside, unless all initial members were replaced meanwhile.
 //   - A member that was being added during a recovery may stop. Move its directory aside, and start it again.
 //   - Whether a member votes depends on its directory, not its address. So count the voters after you move volumes
 //     between voters and non-voters.

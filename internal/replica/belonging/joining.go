@@ -21,7 +21,7 @@ func (s *State) start(how Entrance) {
 	var r *roster
 	if len(how.Peers) > 0 {
 		r = &roster{own: how.Members[s.self()], peers: how.Peers, nonVoter: how.NonVoter, since: s.world.Now(), found: map[string]Identity{}}
-		s.peers = &peers{list: how.Peers, supplanted: map[uint64]uint64{}}
+		s.peers = &peers{list: how.Peers, supplanted: map[uint64]uint64{}, occupants: map[string]occupant{}}
 		alone = alone && len(r.peers) == 1 && r.listsSelf()
 	}
 	switch record := s.world.Record(); {
@@ -90,7 +90,7 @@ func (s *State) tickWithoutLog() {
 	}
 	s.enrolment.overdue, s.enrolment.welcomed = true, nil
 	if why := s.WaitsFor(); why != "" && s.world.Now() >= s.world.Leader().Since+2*ElectionTicks {
-		s.do(Log{Level: slog.LevelWarn, Text: "this member cannot take part in the cluster yet", Args: []any{"why", why}, Rare: true, Reason: why})
+		s.do(Log{Level: slog.LevelWarn, Text: "this member cannot take part in the cluster yet", Args: []any{"why", why}, Rare: true})
 	}
 	s.identifyPeers()
 	s.introduceAgain()

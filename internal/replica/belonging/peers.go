@@ -16,6 +16,9 @@ type peers struct {
 	// supplanted holds, for a voter, the last tick at which a stranger has claimed its address. It only
 	// serves to explain errors.
 	supplanted map[uint64]uint64
+	// stray is the result of State.Stray. occupants are by address (stray.go).
+	stray     string
+	occupants map[string]occupant
 }
 
 // membersChanged renews what follows from the members and the Config alone.

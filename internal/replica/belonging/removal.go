@@ -139,6 +139,7 @@ func (s *State) tickLeaderless() {
 		s.reportMoved()
 		if s.isLongLeaderless() {
 			s.identifyPeers()
+			s.askIfStray()
 		}
 	case s.world.Members().NonVoter(s.self()) && !s.world.Hears(lead):
 		s.askIfRemoved() // wakes a group that rests without this member, as the campaign of a voter does

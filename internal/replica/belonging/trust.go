@@ -114,6 +114,7 @@ func (s *State) doubt(f *wire.Frame) {
 	switch {
 	case s.OfOtherCluster(f):
 		if !told {
+			s.noteOccupant(f)
 			s.reportForeign(f.From, "cluster", f.Cluster.String(), "own", s.cluster.String())
 		}
 	case s.hasLeft(f.From) || s.MayBeFormer(f.From):
@@ -169,6 +170,7 @@ func (s *State) welcomed(f *wire.Frame) {
 	case !w.same(own):
 		if listed {
 			d.foreign.Add(f.From)
+			s.noteIfStray(w, record)
 		}
 		s.reportForeign(f.From, "founders", ids(w.Founders), "cluster", w.Cluster.String(), "own", s.cluster.String())
 	case s.isMember(f.From) || s.cluster != 0 && w.Key == s.key: // all members that this one knows may have been replaced

@@ -212,13 +212,12 @@ type (
 	// End: end the member.
 	End struct{ Err error }
 	// Log: write a line. If it is Rare, the groups of a host share a pause between such lines, and the same
-	// Reason is repeated even less often.
+	// line is repeated even less often.
 	Log struct {
-		Level  slog.Level
-		Text   string
-		Args   []any
-		Rare   bool
-		Reason string
+		Level slog.Level
+		Text  string
+		Args  []any
+		Rare  bool
 	}
 )
 

@@ -171,27 +171,39 @@ func (g *Group) takePart(founders map[uint64]string) error {
 // rareLines paces the log lines that all groups of a host might write at once.
 type rareLines struct {
 	next uint64 // the earliest tick for the next one
-	// reason is the last Log.Reason that was logged, at the tick reasonAt.
-	reason   string
-	reasonAt uint64
+	// recent has the lines of the last repeatTicks, oldest first.
+	recent []rareLine
+}
+
+type rareLine struct {
+	text string
+	at   uint64
+}
+
+// claim notes a line, if it is due.
+func (r *rareLines) claim(text string, now uint64) (due bool) {
+	if now < r.next {
+		return false
+	}
+	r.recent = slices.DeleteFunc(r.recent, func(l rareLine) bool { return now >= l.at+repeatTicks })
+	if slices.ContainsFunc(r.recent, func(l rareLine) bool { return l.text == text }) {
+		return false
+	}
+	r.next = now + logPauseTicks
+	r.recent = append(r.recent, rareLine{text: text, at: now})
+	return true
 }
 
 const (
-	// logPauseTicks is the least number of ticks between two rare lines, and repeatTicks between two with the same reason.
+	// logPauseTicks is the least number of ticks between two rare lines, and repeatTicks between two equal ones.
 	logPauseTicks = 100
 	repeatTicks   = 12 * logPauseTicks
 )
 
 func (g *Group) logFor(a belonging.Log) {
 	if a.Rare {
-		r, now := &g.engine.rareLines, g.engine.now
-		repeats := a.Reason != "" && a.Reason == r.reason && now < r.reasonAt+repeatTicks
-		if now < r.next || repeats {
+		if due := g.engine.rareLines.claim(fmt.Sprintf("%s %v", a.Text, a.Args), g.engine.now); !due {
 			return
-		}
-		r.next = now + logPauseTicks
-		if a.Reason != "" {
-			r.reason, r.reasonAt = a.Reason, now
 		}
 	}
 	g.logger.Log(context.Background(), a.Level, a.Text, a.Args...)

@@ -60,6 +60,8 @@ func (w *mendWork) outlook(n *node) string {
 	switch {
 	case w.restoring || w.file != nil:
 		return "it is restoring a snapshot from another member" + wait
+	case n.engine.own.Obstructed:
+		return "it cannot take a snapshot from another member while its log cannot grow"
 	case n.engine.full != nil:
 		return "it lacks the disk space for a snapshot from another member: make room"
 	}

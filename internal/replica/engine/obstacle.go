@@ -38,7 +38,7 @@ func (g *Group) Obstacle() (o Obstacle) {
 		o.NoState = *s.failure.cause
 	}
 	o.Leaderless = v.Leader == raft.None
-	o.Lacks = o.Leaderless || v.Commit < v.Last || signs.Unfit() && signs != health.Full
+	o.Lacks = o.Leaderless || v.Commit < v.Last || signs.Unfit() && signs&^health.Obstructed != health.Full
 	o.Starting = o.Leaderless && g.leader.since <= g.belonging.BeganAt() && e.now < g.belonging.BeganAt()+startTicks
 	o.Receiving = stores || g.getsSnapshot(v, signs) || o.NoState == nil && g.carriesEntries(v)
 	o.Comparing = g.verifying.work != nil && g.verifying.work.Busy()
@@ -63,6 +63,8 @@ func (g *Group) ObstacleOf(id uint64, mayBeDown bool) error {
 	switch down := signs.Has(health.Silent); {
 	case !signs.Unfit(), down && mayBeDown, g.getsSnapshot(v, signs):
 		return nil
+	case signs.Has(health.Obstructed) && !down:
+		return obstructed("replica: the log of member %d cannot grow: see the cause in its status", id)
 	case signs.Has(health.Full) && !down:
 		return fmt.Errorf("%w on member %d: make room on that member's disk", ErrFull, id)
 	case v.Member(id).Host.Receives && !(signs &^ health.NotStoring).Unfit():

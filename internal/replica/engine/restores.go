@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"log/slog"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/health"
@@ -113,7 +114,8 @@ func (e *Engine) Assembled(g *Group, wanted, file *SnapshotInfo, err error) {
 		return
 	}
 	w.assembler.Failed(g.snapshots.failure.retryAt)
-	g.logger.Error("failed to write the restored backup to disk; this member applies no commands until a retry succeeds",
+	g.logAttempt(g.snapshots.failure.count, slog.LevelError,
+		"failed to write the restored backup to disk; this member applies no commands until a retry succeeds",
 		"index", wanted.Index, "bytes", w.assembler.Bytes(), "err", err)
 }
 

@@ -1,9 +1,11 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -25,6 +27,7 @@ func (e *Engine) SetFull(why error) {
 	e.full = why
 	e.fullAt = e.now
 	e.own.Full = why != nil
+	e.own.Obstructed = IsObstruction(why)
 	e.allowance = fullAllowance
 	e.sayAlive()
 	for _, g := range slices.Clone(e.order) { // a copy, because a group may end, which changes e.order
@@ -36,6 +39,25 @@ func (e *Engine) SetFull(why error) {
 		}
 		e.touch(g)
 	}
+}
+
+// IsObstruction reports whether the cause of an ErrFull is no lack of disk space, but for example a missing directory.
+func IsObstruction(why error) bool {
+	_, found := errors.AsType[*oserr.Obstruction](why)
+	return found
+}
+
+// obstructed returns an error that matches ErrFull, but does not call a disk full.
+func obstructed(format string, args ...any) error {
+	return &oserr.Obstruction{Text: fmt.Sprintf(format, args...), Matches: []error{ErrFull}}
+}
+
+// explainFull returns the warning of a member whose log cannot grow.
+func (e *Engine) explainFull() string {
+	if e.own.Obstructed { // the error has its own remedy
+		return fmt.Sprintf("%v; this member refuses commands until its log can grow again", e.full)
+	}
+	return fmt.Sprintf("%v: make room on the disk; this member refuses commands until it has free disk space", e.full)
 }
 
 // freeLog frees disk space. A restart needs only the newest snapshot and the log after it, so
@@ -65,9 +87,12 @@ func (g *Group) refuseCommands() error {
 	return nil
 }
 
-// fullDisks returns an error that names the members with a full disk.
+// fullDisks returns an error that names the members whose logs cannot grow.
 func (g *Group) fullDisks() error {
 	ids, _ := g.facts().FullDisks()
+	if slices.ContainsFunc(ids, func(id uint64) bool { return g.engine.hostOf(id).Obstructed }) {
+		return obstructed("replica: the logs of members %v cannot grow: see the cause in the status of each", ids)
+	}
 	return fmt.Errorf("%w on members %v, or they have run out of file descriptors", ErrFull, ids)
 }
 

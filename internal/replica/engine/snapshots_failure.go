@@ -1,6 +1,11 @@
 package engine
 
-import "github.com/raft/raft/internal/replica/health"
+import (
+	"context"
+	"log/slog"
+
+	"github.com/raft/raft/internal/replica/health"
+)
 
 // failure describes the consecutive failures to store a snapshot: an own, a received or a restored one.
 type failure struct {
@@ -31,6 +36,15 @@ func (f *failure) tried(kind health.Signs, now uint64, err error) {
 		f.kind = kind
 		f.retryAt = now + ElectionTicks<<min(f.count, maxRetryShift)
 	}
+}
+
+// logAttempt logs a line about the nth attempt in a row. Only the attempts 1, 2, 4, 8 and so on get the given level,
+// and the others Debug, because a fault may last for days, in each group of a host.
+func (n *node) logAttempt(nth uint32, level slog.Level, text string, args ...any) {
+	if isPowerOfTwo := nth&(nth-1) == 0; !isPowerOfTwo {
+		level = slog.LevelDebug
+	}
+	n.logger.Log(context.Background(), level, text, args...)
 }
 
 // forget is called when the cause seems to be gone.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 
 	"github.com/raft/raft"
@@ -87,7 +88,7 @@ func (s *snapshots) fetch(n *node, f *wire.Frame) (begun bool) {
 	case s.fetching != nil && !supersedes(f.Message, s.announced.Message):
 		return false
 	}
-	n.logger.Info("receiving a snapshot", "index", meta.GetIndex(), "from", f.From)
+	n.logAttempt(s.failedFetches+1, slog.LevelInfo, "receiving a snapshot", "index", meta.GetIndex(), "from", f.From)
 	kept := *f
 	s.announced = &kept
 	s.fetching = &SnapshotInfo{Index: meta.GetIndex(), Term: meta.GetTerm()}
@@ -129,11 +130,13 @@ func (e *Engine) Fetched(g *Group, wanted, info *SnapshotInfo, err error) {
 		g.snapshots.failure.tried(health.NoState, e.now, err)
 	}
 	if err != nil {
-		g.logger.Warn("receiving a snapshot failed", "index", wanted.Index, "from", f.From, "err", err)
+		g.snapshots.failedFetches++
+		g.logAttempt(g.snapshots.failedFetches, slog.LevelWarn, "receiving a snapshot failed", "index", wanted.Index, "from", f.From, "err", err)
 		refused := oneIf(errors.Is(err, ErrSnapshotDamaged) || errors.Is(err, wire.ErrRefused))
 		g.sendNumbers(f.From, wire.FrameFetchFailed, wire.Numbers{wanted.Index, refused})
 		return
 	}
+	g.snapshots.failedFetches = 0
 	g.snapshots.received = info
 	if f.Kind == wire.FrameState {
 		g.mending.fetched(&g.node, &g.snapshots)

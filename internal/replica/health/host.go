@@ -11,6 +11,8 @@ type Host struct {
 	Load     Load
 	Full     bool
 	Closing  bool
+	// Obstructed: the cause of Full is no lack of disk space. Hosts up to version 0.12 do not tell.
+	Obstructed bool
 	// Reserved: it has been allowed to stop, or is making the last check for that.
 	Reserved bool
 	// Earlier: it runs a version that sends no reports.
@@ -61,6 +63,9 @@ func (h *Host) Tick(now uint64) {
 	h.Full = h.Full && !h.silent // it says so again when it is back
 	h.missed = slices.DeleteFunc(h.missed, func(m miss) bool { return h.heardAt >= m.at+SilentTicks })
 }
+
+// FullSigns returns the signs of a log that cannot grow, or 0.
+func (h *Host) FullSigns() Signs { return (Full | Obstructed.when(h.Obstructed)).when(h.Full) }
 
 // Silent reports whether nothing has arrived for SilentTicks.
 func (h *Host) Silent() bool { return h.silent }

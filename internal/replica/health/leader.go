@@ -257,7 +257,7 @@ func (s *State) considerHandover(v *View, a *Actions) {
 	o.heir = heir
 	o.pauseUntil = v.Now + SilentTicks
 	if s.ownRank(v, self) < rankFit {
-		a.Tell = append(a.Tell, s.Relieve(v, Full.when(self.Host.Full)|slow))
+		a.Tell = append(a.Tell, s.Relieve(v, self.Host.FullSigns()|slow))
 		a.Because = cmp.Or(s.Signs(v, self).Cause(), "commands or log entries do not get through between this leader and another member")
 		if self.Outvoted {
 			a.Because = "the last consistency check found that this member differs from most members"

@@ -227,7 +227,7 @@ func (r *record) publish(m *Member, kept *report, signs Signs, now uint64, a *Ac
 	r.troubled.observe(signs&^(Silent|Deaf|Fetching|Behind|Unserved|Writing|Arriving) != 0, now)
 	due := r.troubled.hasLasted(hangTicks, now) // shorter troubles are usual after a restart
 	if due && !r.logged {
-		a.Log = append(a.Log, Report{About: r.id, Signs: r.signs(now) | Full.when(m.Host.Full)})
+		a.Log = append(a.Log, Report{About: r.id, Signs: r.signs(now) | m.Host.FullSigns()})
 	}
 	r.logged = due
 }

@@ -215,7 +215,7 @@ func (s *State) Signs(v *View, m *Member) Signs {
 	if m.ID == v.Leader { // the slow links of a follower delay no other member
 		signs |= v.linkSign(m)
 	}
-	return signs | Full.when(m.Host.Full)
+	return signs | m.Host.FullSigns()
 }
 
 // Busy reports whether a report is valid or due, so that the group needs ticks.

@@ -38,6 +38,8 @@ type Kernel struct {
 
 	measured raftlog.Stats // at the last update of the load; only MeasureLoad uses it
 	full     bool          // the engines know that the log is full; only CheckRoom uses it
+	// obstructed is engine.IsObstruction of the cause that they know.
+	obstructed bool
 	// maybeFull and noted receive a signal when CheckRoom and SaveNotes have work.
 	maybeFull, noted chan struct{}
 }

@@ -19,16 +19,26 @@ func (k *Kernel) CheckRoom(pauses int) (full bool) {
 		_ = k.log.MakeRoom() // no need to check the error: Full returns it, too
 	}
 	why := k.log.Full()
+	obstructed := engine.IsObstruction(why)
 	switch {
-	case why != nil && !k.full:
-		k.logger.Error("commands are refused until disk space is available for the Raft log", "err", why)
+	case why != nil && (!k.full || obstructed != k.obstructed):
+		text := "commands are refused until disk space is available for the Raft log"
+		if obstructed {
+			text = "commands are refused until the Raft log can grow again"
+		}
+		k.logger.Error(text, "err", why)
 		k.event(func(e *engine.Engine) { e.SetFull(why) })
 		k.dropParts()
 	case why == nil && k.full:
-		k.logger.Info("disk space is available for the Raft log again")
+		text := "disk space is available for the Raft log again"
+		if k.obstructed {
+			text = "the Raft log can grow again"
+		}
+		k.logger.Info(text)
 		k.event(func(e *engine.Engine) { e.SetFull(nil) })
 	}
 	k.full = why != nil
+	k.obstructed = obstructed
 	if !k.full {
 		k.writeAgain()
 	}

@@ -136,8 +136,8 @@ func (p *Placement) CheckSettled(group uint64, refused *refusedBatches) error {
 	if refused.none() || p.log.Settled(p.log.Group(group)) {
 		return nil
 	}
-	return fmt.Errorf("group %d: %w: the group's last writes are waiting for disk space; "+
-		"free some space, and try again", group, engine.ErrFull)
+	return fmt.Errorf("group %d: %w; the group's last writes are waiting, so try again when the log can grow",
+		group, cmp.Or(p.log.Full(), engine.ErrFull))
 }
 
 // CheckKnown returns an error if this group may have been removed from this host. That is so if the

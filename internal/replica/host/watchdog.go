@@ -123,7 +123,7 @@ func (w *watchdog) check(ctx context.Context) error {
 	slack, _ := ctx.Value(slackKey{}).(time.Duration)
 	switch patience := stuckTicks*tick + slack; {
 	case w.full.hasLasted(roomTicks * tick):
-		return fmt.Errorf("replica: this member cannot catch up until disk space is freed: %w", full)
+		return fmt.Errorf("replica: this member cannot catch up until %s: %w", remedyOfFull(full), full)
 	case w.otherFull.hasLasted(roomTicks * tick):
 		return found.other
 	case !w.mayGiveUp(ctx):
@@ -211,6 +211,14 @@ func (m *Member) machineFull() error {
 		return asFull((*why)())
 	}
 	return nil
+}
+
+// remedyOfFull returns what must happen to end an ErrFull.
+func remedyOfFull(why error) string {
+	if engine.IsObstruction(why) {
+		return "the log can grow again"
+	}
+	return "disk space is freed"
 }
 
 func asFull(err error) error {

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"net"
 	"strings"
-	"syscall"
 
 	"github.com/raft/raft/internal/checked"
+	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/wire"
 )
@@ -96,7 +96,7 @@ func remedyOfConnecting(err error, runs bool) string {
 		return "the name does not resolve: correct the address, or add the name to DNS"
 	case name != nil:
 		return "the name does not resolve: check this server's DNS settings, and the address"
-	case errors.Is(err, syscall.EMFILE):
+	case oserr.NoDescriptors(err):
 		return "this process needs more file descriptors"
 	case runs:
 		return remedyOneWay

@@ -10,13 +10,12 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/raft/raft/internal/checked"
 	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -112,8 +111,7 @@ func (l *listener) accept(ctx context.Context, failed func(error)) {
 func mayPass(err error) bool {
 	var passing interface{ Temporary() bool }
 	var system *os.SyscallError
-	permanent := []error{net.ErrClosed, syscall.EBADF, syscall.EINVAL, syscall.ENOTSOCK}
-	if slices.ContainsFunc(permanent, func(end error) bool { return errors.Is(err, end) }) {
+	if errors.Is(err, net.ErrClosed) || oserr.BadSocket(err) {
 		return false
 	}
 	return errors.As(err, &system) || errors.As(err, &passing) && passing.Temporary()

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
@@ -120,6 +121,9 @@ func nameOf(address string) string {
 func clientTLS(base *tls.Config, name string) *tls.Config {
 	c := base.Clone()
 	c.ClientSessionCache = nil
+	if address, err := netip.ParseAddr(name); err == nil {
+		name = address.WithZone("").String() // no certificate names the zone of an IPv6 address
+	}
 	c.ServerName = cmp.Or(c.ServerName, name)
 	if c.InsecureSkipVerify && !verifiesByCallback(c) {
 		c.VerifyConnection = func(s tls.ConnectionState) error {

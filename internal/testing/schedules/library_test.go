@@ -198,4 +198,16 @@ var ofLibrary = []saved{
 		schedule: `seed 17985951660357, 3 members, snapshots after 1195 bytes, idle groups rest, with lasting faults
 0 apart 2 50 1000000`,
 	},
+	{
+		name:   "a member whose bootstrap the others have given up names the remedy",
+		undo:   replace("internal/replica/belonging/removal.go", `s.askIfStray()`, ``),
+		breaks: mutants.Convergence,
+		schedule: `seed 17989845650365, 5 members, snapshots after 608 bytes, with Peers, slow reads
+0 nowhere 3 0 197
+166 wipe 1 5 3
+169 astray 1 0 107
+296 cut 1 5 120
+304 lag 4 2 206
+449 late 4 4 170`,
+	},
 }

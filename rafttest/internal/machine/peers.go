@@ -51,6 +51,8 @@ type peerServer struct {
 	followsSince int
 	// unmounted is its own directory while it runs with an empty one, or nil.
 	unmounted *volume
+	// remounted: its directory has been away, so the others may have given up its bootstrap.
+	remounted bool
 }
 
 func (t *Test) newPeersRun(p *machinePlan) *peersRun {
@@ -88,6 +90,7 @@ func (r *peersRun) renew(s *peerServer) {
 	s.machineMember = &machineMember{host: h, group: &machineGroup{}, dir: r.newDir()}
 	h.members = []*machineMember{s.machineMember}
 	s.displaced, s.votes = false, false
+	s.remounted = false
 	disk := uint64(len(r.drawn))
 	s.id = (1+r.plan.noise(disk, 30)%9)*10_000 + disk*10 + h.id // in any order, and the last digit names the server
 	if r.name == foreignName {
@@ -310,7 +313,7 @@ func (r *peersRun) enter(s *peerServer, cluster uint64) {
 		r.fail(OneHistory, "%v takes part in the foreign cluster %x", s, cluster)
 	}
 	for _, other := range r.servers {
-		if other.begun && other.cluster != cluster {
+		if other.begun && other.cluster != cluster && !r.mayBeStray(other) {
 			r.fail(OneHistory, "%v takes part in the cluster %x, although the disk of %v still holds the cluster %x", s, cluster, other, other.cluster)
 		}
 	}

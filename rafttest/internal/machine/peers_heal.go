@@ -43,6 +43,8 @@ func (r *peersRun) heal() {
 		for _, s := range r.servers {
 			if r.now >= since+strandedSteps && s.begun {
 				r.wipe(s, 0)
+			} else if s.sim != nil && s.begun && r.readsAdvice(s, "move its data directory aside") {
+				r.moveAside(s)
 			} else if s.sim != nil && r.needsRestart(s) {
 				r.crash(s.host, false, 0)
 			}
@@ -84,11 +86,24 @@ func (r *peersRun) needsRestart(s *peerServer) bool {
 	case len(s.listed) < len(r.servers):
 		return true // founders need the same list
 	}
+	mayNeedAdvice := len(r.groups) > 0 || r.shifted
+	return mayNeedAdvice && r.readsAdvice(s, "restart")
+}
+
+// readsAdvice reports whether the operator now reads the advice of a server, and finds these words.
+func (r *peersRun) readsAdvice(s *peerServer, words string) bool {
 	// A host may be active at each multiple of its own periods, so this period is a prime.
 	const advicePeriod = 101
-	mayNeedAdvice := len(r.groups) > 0 || r.shifted
-	readsAdvice := mayNeedAdvice && r.now%advicePeriod == 0 && !s.host.active
-	return readsAdvice && strings.Contains(s.sim.Explain(), "restart")
+	return r.now%advicePeriod == 0 && !s.host.active && strings.Contains(s.sim.Explain(), words)
+}
+
+// moveAside gives a server an empty directory, on its advice. That says that nothing is lost, which must be true.
+func (r *peersRun) moveAside(s *peerServer) {
+	if !r.mayBeStray(s) {
+		r.fail(Advice, "%v advises to move its directory aside, although its cluster may have committed commands", s)
+	}
+	r.crash(s.host, false, 0)
+	r.renew(s)
 }
 
 func (r *peersRun) converged() bool {

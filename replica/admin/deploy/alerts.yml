@@ -50,7 +50,7 @@ groups:
         expr: replica_log_full == 1
         for: 30s
         labels: {severity: page}
-        annotations: {summary: "The disk of {{ $labels.instance }} has no space for the Raft log, so the member rejects commands"}
+        annotations: {summary: "The Raft log of {{ $labels.instance }} cannot grow, so the member rejects commands. Its disk may be full: see its status"}
       - alert: ReplicaDiskTooSmall
         expr: raftsql_disk_missing_bytes > 0
         for: 5m
