@@ -26,11 +26,11 @@ import (
 // did not write the file, Restore infers which migrations it has already run from the names of its tables, columns and
 // indexes, but not from types or constraints.
 //
-// A backup may have run more migrations than the App has, for example after you have rolled back a release. Restore fails
-// if a migration of the backup differs from the App's migration with the same number.
+// A backup may have run more migrations than the App has, for example after you have rolled back a release. Restore then
+// logs a warning. It fails if a migration of the backup differs from the App's migration with the same number.
 //
 // If a file from another driver holds times, select their format with [App.WriteTimes]. Otherwise Restore fails if the
-// App has migrations, and logs a warning if it has none.
+// App has migrations, and logs a warning if it has none, or if the file is an edited backup.
 //
 // See the checklist in https://github.com/raft/raft/blob/main/docs/operate/restore-checklist.md.
 func (db *DB) Restore(ctx context.Context, r io.Reader) error {
@@ -70,6 +70,14 @@ func (db paged) adopt(ctx context.Context, file *driver.Scratch, sealed bool) er
 	if err := db.migrations().Adopt(ctx, file.Pool, model.Pool); err != nil {
 		return err
 	}
+	done, err := db.migrations().Done(ctx, file.Pool)
+	if err != nil {
+		return err
+	}
+	if known := len(db.migrations()); done > known {
+		db.log.Warn("the restored database has run migrations that this release lacks, so queries may fail: "+
+			"to undo a migration, restore a backup from before it", "run", done, "known", known)
+	}
 	return db.withLimit(ctx, func(ctx context.Context) error { return db.engine.Overwrite(ctx, file.Current) })
 }
 
@@ -89,11 +97,12 @@ func (db *DB) check(tx *sql.Tx, sealed bool) error {
 	if timesAreKnown := sealed || db.config.Times != ""; timesAreKnown {
 		return nil
 	}
-	if isEditedBackup, err := schema.HasTable(tx, "raftsql_migrations"); isEditedBackup || err != nil {
+	isEditedBackup, err := schema.HasTable(tx, "raftsql_migrations")
+	if err != nil {
 		return err
 	}
 	other, err := schema.OtherTimes(tx)
-	if other != "" && len(db.migrations()) > 0 {
+	if other != "" && len(db.migrations()) > 0 && !isEditedBackup {
 		return errors.New(other)
 	} else if other != "" {
 		db.log.Warn("in the restored database, " + other)

@@ -2,7 +2,12 @@ package raftsql_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -174,4 +179,29 @@ func TestRecipeFillTemporaryTableAgain(t *testing.T) {
 		require.NoError(t, load(15))
 		require.Equal(t, "15", read(t, c.DB(3), "SELECT count(*) FROM notes"))
 	})
+}
+
+// Each of these backups is restored, but may be a mistake.
+func TestRestoreWarnsOfLikelyMistakes(t *testing.T) {
+	const schema = "CREATE TABLE jobs (due DATETIME)"
+	for script, want := range map[string]string{
+		"SELECT 1": "",
+		"INSERT INTO jobs VALUES ('2027-01-03T12:00:00Z')": "compare wrongly",
+		"INSERT INTO raftsql_migrations VALUES (2, '')":    "migrations that this release lacks",
+	} {
+		warnings, err := os.Create(filepath.Join(t.TempDir(), "warnings"))
+		require.NoError(t, err)
+		db, err := raftsql.New(schema).Open(t.Context(), replica.Config{
+			ID: 1, Dir: t.TempDir(), Members: map[uint64]string{1: "127.0.0.1:0"},
+			Logger: slog.New(slog.NewTextHandler(warnings, &slog.HandlerOptions{Level: slog.LevelWarn})),
+		})
+		require.NoError(t, err)
+		read(t, db, "SELECT 1") // waits for the migration
+		require.NoError(t, db.Restore(soon(t), edited(t, backup(t, db).Bytes(), script)))
+		require.NoError(t, errors.Join(db.Close(), warnings.Close()))
+		logged, err := os.ReadFile(warnings.Name())
+		require.NoError(t, err)
+		require.Contains(t, string(logged), want)
+		require.Equal(t, want != "", strings.Contains(string(logged), "restored database"), "%s", logged)
+	}
 }
