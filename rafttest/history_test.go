@@ -132,7 +132,7 @@ func TestHistoryOfMachinesOnDisk(t *testing.T) {
 	}
 	dir := t.TempDir()
 	require.Contains(t, onDisk(openFileTotal)(t, dir, "v1"), "commit it")
-	assert.Contains(t, onDisk(moved)(t, dir, ""), "opens the files that v1 left there, Applied returns 0 instead of 51")
+	assert.Contains(t, onDisk(moved)(t, dir, ""), "opens the files that v1 left there, Applied returns 0 instead of 201")
 	assert.Empty(t, onDisk(migrated)(t, dir, ""))
 }
 

@@ -81,10 +81,13 @@ type Machine[M replica.Machine[C, R], C, R any] struct {
 	Local []string
 
 	// History, if set, is a directory such as "testdata/history", with a file of commands and snapshots for
-	// each release of your program. Run then fails if today's code cannot use them, or if a member that
-	// replays the commands differs from one that restores a snapshot, in a result, a read or a digest. So let
-	// Read return the whole state. Run also fails if the directory has no such file. Give each test its own
-	// directory.
+	// each release of your program: one run of 200 commands. Run then fails if today's code cannot use them,
+	// or if a member that replays the commands differs from one that restores a snapshot, in a result, a read
+	// or a digest. So let Read return the whole state. Run also fails if the directory has no such file. Give
+	// each test its own directory.
+	//
+	// That finds only changes which these commands reach. It never runs an earlier release, so it misses a
+	// new command, field or snapshot format that old members cannot handle during a rolling upgrade.
 	//
 	// At each release, run the test once with RAFTTEST_RECORD=name, and commit the new file. That run always
 	// fails, so that a variable which is left set hides nothing. It never replaces a file. A file may have up

@@ -59,6 +59,12 @@ func (s summary) parts() (sum, text string) {
 	return sum, text
 }
 
+func (s summary) matches(v any) bool {
+	recorded, _ := s.parts()
+	sum, _ := summarize(v).parts()
+	return sum == recorded
+}
+
 func checksum(text string) string { return fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(text))) }
 
 func formatHistory(runs []historyRun) string {

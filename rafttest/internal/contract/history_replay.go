@@ -24,6 +24,8 @@ const (
 	keepCommands = "Keep each field of a command, and its code in Apply, as long as a log holds such commands."
 	keepMeaning  = "Apply must do with stored commands what it did before: select new behavior by a new field of the command. " +
 		"Restore and New must rebuild the whole state from what that release stored."
+	keepState = "Restore and New must rebuild the whole state from what that release stored. " +
+		"If they do, Apply has changed something that the read does not show: select new behavior by a new field of the command."
 	keepFormats = "Restore and New must read all that earlier releases stored, and lose none of it."
 	keepInitial = keepFormats + " If you have only changed the initial data in the test's New, " +
 		"make that change in the code of that release too, and record it again."
@@ -61,6 +63,8 @@ type replay struct {
 	// at is the step that is being checked. who is the copy, or "" for the one that replays the log.
 	at  int
 	who string
+	// read is what the copy that replays the log shows at that step.
+	read any
 	// notes has the keys "result" and "read".
 	notes map[string]string
 }
@@ -109,6 +113,7 @@ func (r *replay) run(seed uint64) {
 			model.apply(r.commands[n-1])
 		}
 		now = model.visible()
+		r.read = now.read
 		r.fromSnapshot(now)
 		r.compareWithRecord(now)
 	}
@@ -167,8 +172,8 @@ func (r *replay) follow(c *instance, now visible) {
 func (r *replay) compareWithRecord(now visible) {
 	s := r.steps[r.at]
 	compare := func(what string, recorded summary, have any) {
-		sum, text := recorded.parts()
-		if newSum, _ := summarize(have).parts(); newSum != sum && r.notes[what] == "" {
+		if !recorded.matches(have) && r.notes[what] == "" {
+			_, text := recorded.parts()
 			r.notes[what] = fmt.Sprintf("%s:%d: all copies agree, but no longer show what %s recorded: %s, the %s was %s, and now is %s. "+
 				"If you did not intend that, all members may be losing the same data.", r.path, s.line, r.release, r.when(), what, text, show(have))
 		}
@@ -188,7 +193,8 @@ func (r *replay) when() string {
 
 func (r *replay) explain(f *finding) error {
 	first := "It first goes wrong " + r.when()
-	if r.at > 0 {
+	sameResult := r.at > 0 && r.at <= len(r.results) && r.steps[r.at].result.matches(r.results[r.at-1])
+	if r.at > 0 && !sameResult {
 		_, recorded := r.steps[r.at].result.parts()
 		first += fmt.Sprintf(". There, %s answered %s", r.release, recorded)
 		if r.at <= len(r.results) {
@@ -201,6 +207,8 @@ func (r *replay) explain(f *finding) error {
 		who, remedy = "replays the log", keepCommands
 	case f.cause == stateAltered && r.at == 0:
 		remedy = keepInitial
+	case f.cause == stateAltered && sameResult && r.steps[r.at].read.matches(r.read):
+		remedy = keepState
 	case f.cause == stateAltered:
 		remedy = keepMeaning
 	}
