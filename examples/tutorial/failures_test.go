@@ -90,7 +90,7 @@ func TestTwoHistoriesStopMemberUntilOperatorChooses(t *testing.T) {
 				synctest.Wait()
 				old1, old2 := c.disks[1].Clone(), c.disks[2].Clone() // in this term, so that the other history has a later one
 				for range 3 {
-					c.mustWrite(3, "key=true")
+					c.mustWrite(3, "key", "true")
 				}
 				c.requireState(3, "true", 1, 2, 3)
 				c.stop(3)
@@ -100,7 +100,7 @@ func TestTwoHistoriesStopMemberUntilOperatorChooses(t *testing.T) {
 				c.disks[1], c.disks[2] = old1, old2
 				require.NoError(c, errors.Join(c.restart(1), c.restart(2)))
 				for range 6 {
-					c.mustWrite(1, "key=other")
+					c.mustWrite(1, "key", "other")
 				}
 				require.NoError(c, c.restart(3))
 				require.ErrorIs(c, c.failure(3), raft.ErrTwoHistories)
@@ -204,9 +204,9 @@ func TestOutcomesWithoutMajority(t *testing.T) {
 	withCluster(t, variant{}, func(c *cluster) {
 		c.stop(2)
 		c.stop(3)
-		_, err := c.members[1].write(c.deadline(), []byte("key=appended"))
+		_, err := c.members[1].write(c.deadline(), commandToSet("key", "appended"))
 		require.ErrorIs(c, err, errUnknownOutcome)
-		_, err = c.members[1].write(c.deadline(), []byte("key=refused"))
+		_, err = c.members[1].write(c.deadline(), commandToSet("key", "refused"))
 		require.ErrorIs(c, err, raft.ErrProposalDropped)
 		require.NoError(c, c.restart(2))
 		c.requireState(2, "appended", 1, 2, 3)

@@ -48,7 +48,7 @@ func (c *cluster) growAndRequire(value string) {
 func TestBackupBecomesNewCluster(t *testing.T) {
 	for _, v := range []variant{{}, {onDisk: true}} {
 		withCluster(t, v, func(c *cluster) {
-			c.mustWrite(3, "key=saved")
+			c.mustWrite(3, "key", "saved")
 			backup := c.backUp(3)
 			c.create(12, nil)
 			require.NoError(c, c.change(1, change{add: 12, address: hostOf(12)}))
@@ -62,7 +62,7 @@ func TestBackupBecomesNewCluster(t *testing.T) {
 			_, err := force(c.config(forcedID, hostOf(forcedID)))
 			require.ErrorContains(c, err, "already belongs to member 11 of cluster 2")
 			require.NoError(c, c.restart(forcedID))
-			c.mustWrite(12, "key=new")
+			c.mustWrite(12, "key", "new")
 			c.requireState(forcedID, "new", forcedID, 12, 13)
 		})
 	}
@@ -100,7 +100,7 @@ func TestForceRefusesOldIDs(t *testing.T) {
 // The power fails at each operation of force. The operator then runs it again.
 func TestForceSurvivesPowerFailure(t *testing.T) {
 	withCluster(t, variant{onDisk: true}, func(c *cluster) {
-		c.mustWrite(3, "key=saved")
+		c.mustWrite(3, "key", "saved")
 		backup := c.backUp(3)
 		for step, completed := 1, false; !completed; step++ {
 			cfg := c.copyForForce(backup)
@@ -160,12 +160,12 @@ func TestForceKeepsOnlyTheRightState(t *testing.T) {
 	withCluster(t, variant{}, func(c *cluster) {
 		for _, m := range []*member{c.members[1], c.members[2]} {
 			require.NoError(c, m.changeState(func() error {
-				_, err := m.state.Apply([]byte("key=wrong"))
+				_, err := m.state.Apply(commandToSet("key", "wrong"))
 				return err
 			}))
 		}
 		for i := range 45 {
-			c.mustWrite(3, fmt.Sprint("other=", i))
+			c.mustWrite(3, "other", fmt.Sprint(i))
 		}
 		require.Equal(c, "wrong", c.valueOf(1, "key"))
 		c.stop(3)

@@ -12,7 +12,8 @@ import (
 	"github.com/raft/raft/rafttest"
 )
 
-// TestHistory fails if members would differ after an upgrade from a release in testdata/history.
+// TestHistory replays the commands of each release in testdata/history. It finds some changes that would make members
+// differ, but not those that these commands miss, nor a new command or snapshot that an old member cannot read.
 func TestHistory(t *testing.T) {
 	const history = "testdata/history"
 	if _, err := os.Stat(history); os.IsNotExist(err) && os.Getenv("RAFTTEST_RECORD") == "" {

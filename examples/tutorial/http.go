@@ -25,6 +25,7 @@ func (m *member) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle(rafthttp.Path, m.transport.Handler())
 	// In production, move the routes below to a second http.Server.
+	// The map knows all commands. If your Apply stops at an unknown one, refuse those here, or one request stops all members.
 	mux.Handle("POST /write", endpoint(m.write))
 	mux.Handle("POST /read", endpoint(m.read))
 	mux.Handle("POST /members", endpoint(m.serveChange))

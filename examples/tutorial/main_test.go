@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -8,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"sync"
@@ -61,18 +63,18 @@ func (p processes) start(args ...string) *exec.Cmd {
 	return cmd
 }
 
-func post(address, path, body string) (result string, ok bool) {
-	resp, err := http.Post("http://"+address+path, "text/plain", strings.NewReader(body))
+func post(address, path string, body []byte) (result []byte, ok bool) {
+	resp, err := http.Post("http://"+address+path, "text/plain", bytes.NewReader(body))
 	if err != nil {
-		return "", false
+		return nil, false
 	}
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
-	return strings.TrimSpace(string(text)), err == nil && resp.StatusCode == http.StatusOK
+	return bytes.TrimSuffix(text, []byte("\n")), err == nil && resp.StatusCode == http.StatusOK
 }
 
 // request tries the addresses until one succeeds.
-func (p processes) request(path, body string, addresses ...string) (result string) {
+func (p processes) request(path string, body []byte, addresses ...string) (result []byte) {
 	require.Eventually(p, func() (ok bool) {
 		for _, address := range addresses {
 			if result, ok = post(address, path, body); ok {
@@ -88,11 +90,11 @@ func TestDemo(t *testing.T) {
 	t.Parallel()
 	p := newProcesses(t)
 	p.start()
-	p.request("/write", "greeting=hello", p.addresses[0])
+	p.request("/write", commandToSet("greeting", "hello"), p.addresses[0])
 	require.NoError(t, p.command("-id", "4", "-init", "join").Run())
 	fourth := p.start("-id", "4", "-address", p.addresses[3])
-	p.request("/members", "add=4&remove=3&address="+p.addresses[3], p.addresses...)
-	require.Equal(t, "hello", p.request("/read", "greeting", p.addresses[3]))
+	p.request("/members", []byte("add=4&remove=3&address="+p.addresses[3]), p.addresses...)
+	require.Equal(t, "hello", valueIn(p.request("/read", questionFor("greeting"), p.addresses[3])))
 	if runtime.GOOS != "windows" {
 		require.NoError(t, fourth.Process.Signal(syscall.SIGTERM))
 		require.NoError(t, fourth.Wait())
@@ -108,7 +110,7 @@ func TestKillLosesNoAcknowledgedWrite(t *testing.T) {
 		require.NoError(t, p.command("-id", id, "-init", "bootstrap").Run())
 		running = append(running, p.start("-id", id))
 	}
-	p.request("/read", "key", p.addresses[0]) // waits for a leader
+	p.request("/read", questionFor("key"), p.addresses[0]) // waits for a leader
 
 	ctx, cancel := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
@@ -118,7 +120,7 @@ func TestKillLosesNoAcknowledgedWrite(t *testing.T) {
 		clients.Go(func() {
 			for i := 0; ctx.Err() == nil; i++ {
 				key := fmt.Sprint(client, "-", i)
-				if _, ok := post(address, "/write", key+"="+key); ok {
+				if _, ok := post(address, "/write", commandToSet(key, key)); ok {
 					acknowledged.Store(key, true)
 					count.Add(1)
 				}
@@ -137,7 +139,7 @@ func TestKillLosesNoAcknowledgedWrite(t *testing.T) {
 	}
 	for key := range acknowledged.Range {
 		for _, address := range p.addresses[:3] {
-			require.Equal(t, key, p.request("/read", key.(string), address))
+			require.Equal(t, key, valueIn(p.request("/read", questionFor(key.(string)), address)))
 		}
 	}
 }
@@ -170,4 +172,18 @@ func TestWrongCommandLine(t *testing.T) {
 	names, err := os.ReadDir(p.dir)
 	require.NoError(t, err)
 	require.Empty(t, names)
+}
+
+// A new ext4 volume is not empty.
+func TestNewVolumeHasNoData(t *testing.T) {
+	for name, isData := range map[string]bool{"lost+found": false, "photos": true} {
+		p := newProcesses(t)
+		require.NoError(t, os.MkdirAll(filepath.Join(p.dir, "1", name), 0o700))
+		output, err := p.command("-id", "1", "-init", "bootstrap").CombinedOutput()
+		require.Equal(t, isData, err != nil, "%s: %s", name, output)
+	}
+	p := newProcesses(t)
+	require.NoError(t, os.Mkdir(filepath.Join(p.dir, "lost+found"), 0o700))
+	p.start()
+	p.request("/read", questionFor("key"), p.addresses[0])
 }

@@ -116,7 +116,7 @@ func TestMoveWarnsUntilItIsReported(t *testing.T) {
 		require.Empty(c, c.restartAt(3, hostOf(3), hostOf(3)))
 		require.Contains(c, c.restartAt(3, "moved:7000", "moved:7000"), "stored="+hostOf(3))
 		require.NoError(c, c.change(1, change{add: 3, address: "moved:7000"}))
-		c.mustWrite(3, "key=second")
+		c.mustWrite(3, "key", "second")
 		require.Empty(c, c.restartAt(3, "moved:7000", "moved:7000"), "the snapshot still has the former address")
 	})
 }

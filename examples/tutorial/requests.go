@@ -32,7 +32,7 @@ type outcome struct {
 // After any error but errUnknownOutcome, the command will never be applied.
 func (m *member) write(ctx context.Context, command []byte) ([]byte, error) {
 	for {
-		result, err := m.propose(ctx, command)
+		result, err := m.propose(ctx, m.term.Load(), command)
 		if !errors.Is(err, raft.ErrProposalDropped) {
 			return result, err
 		}
@@ -42,14 +42,15 @@ func (m *member) write(ctx context.Context, command []byte) ([]byte, error) {
 	}
 }
 
-func (m *member) propose(ctx context.Context, command []byte) ([]byte, error) {
+// propose makes one attempt. Only the leader of the given term may accept the command.
+func (m *member) propose(ctx context.Context, term uint64, command []byte) ([]byte, error) {
 	var id proposalID
 	rand.Read(id[:])
-	p := proposal{term: m.term.Load(), done: make(chan outcome, 1)}
+	p := proposal{term: term, done: make(chan outcome, 1)}
 	m.proposals.Store(id, p)
 	defer m.proposals.Delete(id)
 
-	err := m.node.ProposeIn(ctx, p.term, slices.Concat(id[:], command))
+	err := m.node.ProposeIn(ctx, term, slices.Concat(id[:], command))
 	if errors.Is(err, raft.ErrProposalDropped) || errors.Is(err, raft.ErrStopped) {
 		return nil, err
 	}

@@ -1,5 +1,5 @@
 // Package tutorial follows docs/core/database.md: it copies examples/tutorial into a new module, adds
-// the state on bbolt from testdata, and runs the copied tests.
+// a state on bbolt or Pebble from testdata, and runs the copied tests.
 package tutorial
 
 import (
@@ -16,14 +16,24 @@ import (
 )
 
 func TestTutorialOnBolt(t *testing.T) {
+	testTutorial(t, "bolt", "TestBoltServesConcurrentReaders")
+}
+
+func TestTutorialOnPebble(t *testing.T) {
+	race.Skip(t) // Pebble takes minutes to compile for the race detector
+	testTutorial(t, "pebble")
+}
+
+// testTutorial takes the prefix of a state's type and files, and the tests in those files.
+func testTutorial(t *testing.T, state string, ownTests ...string) {
 	library, err := filepath.Abs("../../../..")
 	require.NoError(t, err)
 	dir := t.TempDir()
-	copyFiles(t, dir, filepath.Join(library, "examples/tutorial/*.go"), "testdata/*.go", "../go.mod", "../go.sum")
-	replace(t, filepath.Join(dir, "state.go"), "return store{}", "return &boltState{dir: dir}")
+	copyFiles(t, dir, filepath.Join(library, "examples/tutorial/*.go"), "testdata/"+state+"*.go", "../go.mod", "../go.sum")
+	replace(t, filepath.Join(dir, "state.go"), "return store{}", "return &"+state+"State{dir: dir}")
 	goTool(t, dir, "mod", "edit", "-module=example.com/service", "-replace=github.com/raft/raft="+library)
 
-	required := []string{"TestProgram", "TestBoltServesConcurrentReaders", "TestBackupBecomesNewCluster"}
+	required := append(ownTests, "TestProgram", "TestBackupBecomesNewCluster")
 	seeds := tier.Size("4", "32")
 	args := []string{"test", "-count=1", "-v", "-timeout=1h"}
 	if race.Enabled {

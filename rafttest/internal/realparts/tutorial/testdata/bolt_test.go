@@ -47,7 +47,7 @@ func TestBoltServesConcurrentReaders(t *testing.T) {
 
 func TestBoltSurvivesKeysThatItCannotStore(t *testing.T) {
 	withCluster(t, variant{}, func(c *cluster) {
-		c.mustWrite(1, "=empty key")
+		c.mustWrite(1, "", "empty key")
 		require.Equal(c, "empty key", c.valueOf(2, ""))
 		long := strings.Repeat("k", 1<<15)
 		result, err := c.members[1].write(c.deadline(), []byte(long+"=value"))

@@ -1,0 +1,115 @@
+package main
+
+import (
+	"bytes"
+	"encoding/gob"
+	"encoding/json"
+	"errors"
+	"io"
+	"path/filepath"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// The keys of the map lie between firstKey and endKey.
+const firstKey, endKey, pebblePosition = "k/", "k0", "position"
+
+// pebbleState is the tutorial's map on Pebble.
+type pebbleState struct {
+	dir   string
+	db    *pebble.DB
+	batch *pebble.Batch // the changes since the last Commit; only one goroutine may use it
+}
+
+func (s *pebbleState) Load() (at position, err error) {
+	if s.db, err = pebble.Open(filepath.Join(s.dir, "state"), &pebble.Options{}); err != nil {
+		return at, err
+	}
+	s.batch = s.db.NewIndexedBatch()
+	stored, err := pebbleGet(s.db, pebblePosition)
+	if err == nil && stored != nil {
+		err = json.Unmarshal(stored, &at)
+	}
+	if err != nil {
+		return at, errors.Join(err, s.Close())
+	}
+	return at, nil
+}
+
+func (s *pebbleState) Close() error { return errors.Join(s.batch.Close(), s.db.Close()) }
+
+// pebbleGet returns a copy of a value, or nil.
+func pebbleGet(from pebble.Reader, key string) ([]byte, error) {
+	value, closer, err := from.Get([]byte(key))
+	if errors.Is(err, pebble.ErrNotFound) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	defer closer.Close()
+	return bytes.Clone(value), nil
+}
+
+func (s *pebbleState) Apply(command []byte) ([]byte, error) {
+	name, value, _ := strings.Cut(string(command), "=")
+	key := firstKey + name
+	previous, err := pebbleGet(s.batch, key)
+	if err != nil {
+		return nil, err
+	}
+	if value == "" {
+		return previous, s.batch.Delete([]byte(key), nil)
+	}
+	return previous, s.batch.Set([]byte(key), []byte(value), nil)
+}
+
+func (s *pebbleState) Commit(at position) error {
+	encoded, err := json.Marshal(at)
+	if err != nil {
+		return err
+	}
+	if err := s.batch.Set([]byte(pebblePosition), encoded, nil); err != nil {
+		return err
+	}
+	batch := s.batch
+	defer batch.Close()
+	s.batch = s.db.NewIndexedBatch()
+	return batch.Commit(pebble.NoSync) // a crash undoes only whole batches, the last ones first
+}
+
+func (s *pebbleState) Query(name []byte) ([]byte, error) {
+	return pebbleGet(s.db, firstKey+string(name))
+}
+
+// pebblePair is a record of a snapshot.
+type pebblePair struct{ Key, Value []byte }
+
+func (s *pebbleState) Snapshot(w io.Writer) error {
+	pairs, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte(firstKey), UpperBound: []byte(endKey)})
+	if err != nil {
+		return err
+	}
+	encoder := gob.NewEncoder(w)
+	for pairs.First(); pairs.Valid() && err == nil; pairs.Next() {
+		err = encoder.Encode(pebblePair{pairs.Key(), pairs.Value()})
+	}
+	return errors.Join(err, pairs.Close())
+}
+
+func (s *pebbleState) Restore(r io.Reader) error {
+	if err := s.batch.DeleteRange([]byte(firstKey), []byte(endKey), nil); err != nil {
+		return err
+	}
+	for decoder := gob.NewDecoder(r); ; {
+		var pair pebblePair
+		if err := decoder.Decode(&pair); err == io.EOF {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if err := s.batch.Set(pair.Key, pair.Value, nil); err != nil {
+			return err
+		}
+	}
+}
