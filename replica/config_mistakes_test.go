@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/ci"
 	"github.com/raft/raft/replica"
 )
 
@@ -80,9 +81,7 @@ func TestConfigNamesWhyOpenFails(t *testing.T) {
 		"is a file, not a directory":            func(t *testing.T, cfg *replica.Config) { write(t, cfg.Dir) },
 		"contains files of another application": func(t *testing.T, cfg *replica.Config) { write(t, filepath.Join(cfg.Dir, "log", "app.log")) },
 		"which does not exist: create or mount that": func(t *testing.T, cfg *replica.Config) {
-			if err := os.Symlink(cfg.Dir+"-unmounted", cfg.Dir); err != nil {
-				t.Skip(err)
-			}
+			ci.Symlink(t, cfg.Dir+"-unmounted", cfg.Dir)
 		},
 		"each member has its own ID and address": func(t *testing.T, cfg *replica.Config) {
 			l, err := net.Listen("tcp", "127.0.0.1:0")

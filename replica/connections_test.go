@@ -1,3 +1,5 @@
+//go:build slow
+
 package replica_test
 
 import (
@@ -113,8 +115,6 @@ func settledGoroutines() int {
 	stacks := make([]byte, 8<<20) // NumGoroutine also counts those of other tests, and is not exact during a collection
 	return bytes.Count(stacks[:runtime.Stack(stacks, true)], []byte("synctest bubble"))
 }
-
-func slowTicks(cfg *replica.Config) { cfg.Tick = 100 * time.Millisecond }
 
 func TestFormerMembersCostNoGoroutinesDialsOrWarnings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

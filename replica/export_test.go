@@ -1,3 +1,5 @@
+//go:build slow
+
 package replica
 
 // Resign does the first part of Close: the leaders of the host hand over.

@@ -306,3 +306,14 @@ func wrapsDialed(wrap func(net.Conn) net.Conn) func(*replica.Config) {
 		}
 	}
 }
+
+func slowTicks(cfg *replica.Config) { cfg.Tick = 100 * time.Millisecond }
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}

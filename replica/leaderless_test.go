@@ -1,6 +1,9 @@
+//go:build slow
+
 package replica_test
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,6 +27,23 @@ func TestHostWithoutLeadersWarnsForAllGroupsTogether(t *testing.T) {
 		time.Sleep(600 * tick)
 		assert.Positive(t, log.count(corehooks.NoLeader))
 		assert.LessOrEqual(t, log.count(corehooks.NoLeader), 8, "one line for each worker of the host")
+	})
+}
+
+func TestHostWithoutMajorityFallsSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log logText
+		h := newHosts(t, 3, log.collects)
+		h.startEach(20, 1, 2, 3)
+		h.addEach(20, 1, 1)
+		h.close(2)
+		h.close(3)
+		time.Sleep(600 * tick)
+		before := log.String()
+		require.Contains(t, before, "became pre-candidate")
+		time.Sleep(2400 * tick)
+		since := strings.TrimPrefix(log.String(), before)
+		assert.LessOrEqual(t, strings.Count(since, "\n"), 2*8, "only reminders, one a minute for each worker:\n%s", since)
 	})
 }
 

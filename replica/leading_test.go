@@ -1,3 +1,5 @@
+//go:build slow
+
 package replica_test
 
 import (
@@ -14,15 +16,6 @@ import (
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
 
 // Each leader reads the counter, thinks, and adds one. The result shows whether another command came between.
 func TestLeadersDecideOneAtATime(t *testing.T) {

@@ -1,3 +1,5 @@
+//go:build slow
+
 package replica_test
 
 import (
@@ -9,6 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,6 +23,7 @@ import (
 	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/internal/testing/testmachine"
 	"github.com/raft/raft/internal/testing/tier"
+	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
@@ -523,6 +528,54 @@ func TestPeersGiveUpACandidateWhosePredecessorIsBack(t *testing.T) {
 		revert()
 		c.Start(3)
 		require.Eventually(t, func() bool { return len(c.Member(1).Status().Members) == 3 }, 100*tick, tick, "any displaced member goes after 200 ticks")
+		c.whole(1, 2, 3)
+	})
+}
+
+// Only server 3 completes a bootstrap. Its volume is then away while the servers bootstrap again.
+func TestPeersExplainBootstrapThatOthersHaveGivenUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := planPeers(t, 3)
+		var fails atomic.Bool
+		for server := range uint64(2) {
+			c.Disk(server + 1).Fault = func(op memfs.Op) error {
+				if fails.Load() && op.Kind == memfs.Write && strings.HasSuffix(op.Name, ".log") {
+					return syscall.EIO
+				}
+				return nil
+			}
+			c.Start(server + 1)
+		}
+		synctest.Wait()
+		unwrite1, unwrite2 := imageOf(t, c.Network, 1), imageOf(t, c.Network, 2) // a failed write may store a part
+		fails.Store(true)
+		c.Start(3)
+		time.Sleep(50 * tick)
+		require.NotEmpty(t, statusOf(c.Member(3)).Cluster)
+		for _, server := range servers(3) {
+			c.Kill(server)
+		}
+		unwrite1()
+		unwrite2()
+		mount := imageOf(t, c.Network, 3)
+		c.Wipe(3)
+		for _, server := range servers(3) {
+			c.Start(server)
+		}
+		c.whole(1, 2, 3)
+		replaced := c.id(3)
+
+		mount()
+		c.Start(3)
+		time.Sleep(100 * tick)
+		stray := statusOf(c.Member(3))
+		require.Contains(t, stray.Waiting, "move its data directory aside")
+		require.Equal(t, stray.Waiting, stray.Unready)
+		members := statusOf(c.Member(1)).Members
+		at := slices.IndexFunc(members, func(m replica.MemberStatus) bool { return m.ID == replaced })
+		require.Contains(t, members[at].LastError, "belongs to another cluster")
+
+		c.loseDisks(3)
 		c.whole(1, 2, 3)
 	})
 }

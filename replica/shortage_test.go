@@ -1,10 +1,14 @@
+//go:build slow
+
 package replica_test
 
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -146,5 +150,74 @@ func TestDiskKeepsIdentityAfterInterruptedFirstStart(t *testing.T) {
 		require.NoError(t, feedSink(t, c.Start(1)))
 		c.Crash(1)
 		require.NoError(t, feedSink(t, c.Start(1)))
+	})
+}
+
+func TestStatusCallsOnlyAFullDiskFull(t *testing.T) {
+	for _, tt := range []struct {
+		cause                     error
+		trouble, warning, refusal string
+	}{
+		{syscall.ENOSPC, "its disk is full", "make room", "the disk is full on members"},
+		{syscall.ENOENT, "its log cannot grow", "check its directory", "cannot grow"},
+		{syscall.EMFILE, "its log cannot grow", "raise the limit", "cannot grow"},
+	} {
+		runInBubble(t, tt.cause.Error(), func(t *testing.T) {
+			var log logText
+			var fails atomic.Bool
+			c := rafttest.NewCluster(t, 0, func(string) sink { return sink{} }, log.collects, func(cfg *replica.Config) {
+				cfg.Members, cfg.Join = map[uint64]string{1: "a:1", 2: "b:1"}, false
+			})
+			c.Disk(2).OpenFault = func(name string) error {
+				if fails.Load() && strings.HasSuffix(name, ".new") {
+					return tt.cause
+				}
+				return nil
+			}
+			leader, other := c.Start(1), c.Start(2)
+			require.NoError(t, feedSink(t, leader))
+			require.NoError(t, leader.Lead(t.Context(), 1))
+			fails.Store(true)
+			for i := 0; !other.Metrics().LogFull; i++ {
+				require.Less(t, i, 1000)
+				_ = feedSink(t, leader) // the last ones are refused
+			}
+			time.Sleep(time.Minute)
+			err := feedSink(t, leader)
+			require.ErrorIs(t, err, replica.ErrFull)
+			require.ErrorContains(t, err, tt.refusal)
+			own := statusOf(other)
+			require.Equal(t, tt.trouble, statusOf(leader).Members[1].Trouble)
+			require.Contains(t, strings.Join(own.Warnings, "; "), tt.warning)
+			said := fmt.Sprint(err, own.Unready, own.Warnings, log.String())
+			require.Equal(t, tt.cause == syscall.ENOSPC, regexp.MustCompile("disk is full|make room|disk space").MatchString(said), said)
+
+			fails.Store(false)
+			time.Sleep(time.Minute)
+			require.NoError(t, feedSink(t, leader))
+		})
+	}
+}
+
+func TestFailingSnapshotsAreLoggedEverMoreRarely(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log logText
+		var fails atomic.Bool
+		c := planCluster(t, 1, log.collects)
+		c.Disk(1).OpenFault = func(name string) error {
+			if fails.Load() && strings.Contains(name, "snapshots") {
+				return syscall.EIO
+			}
+			return nil
+		}
+		m := c.Start(1)
+		c.add(1, 1)
+		fails.Store(true)
+		require.Error(t, m.Snapshot(t.Context()))
+		time.Sleep(30_000 * tick)
+		require.Equal(t, 6, log.count("saving a snapshot failed"), "of about 50 attempts")
+		fails.Store(false)
+		time.Sleep(1000 * tick)
+		require.Equal(t, 1, log.count("saving snapshots works again"))
 	})
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
 )
@@ -121,6 +122,7 @@ func (s slowReader) Read(b []byte) (int, error) {
 }
 
 func TestLongCallsAndBrokenBackups(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, http2 := range []bool{false, true} {
 		t.Run(fmt.Sprint("http2=", http2), func(t *testing.T) {

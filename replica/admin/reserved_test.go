@@ -143,6 +143,7 @@ func TestReservedStopCountsInAllGroups(t *testing.T) {
 }
 
 func TestStopAndRemovalNeverBothSucceed(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for _, stops := range []uint64{1, 2} {
 		for lead := -100 * time.Millisecond; lead <= 500*time.Millisecond; lead += 50 * time.Millisecond {

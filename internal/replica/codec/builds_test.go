@@ -1,3 +1,5 @@
+//go:build slow
+
 package codec
 
 import (
@@ -220,7 +222,7 @@ func askOtherBuild(t *testing.T, questions map[uint64]letter) (answers map[uint6
 	} else if next := os.Getenv("NEXT_GO"); next != "" {
 		setting = "GOTOOLCHAIN=" + next
 	}
-	other := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-run=^"+t.Name()+"$")
+	other := exec.CommandContext(t.Context(), "go", "test", "-tags=slow", "-count=1", "-run=^"+t.Name()+"$")
 	other.Env = append(os.Environ(), setting, lettersVariable+"="+path)
 	output, err := other.CombinedOutput()
 	require.NoError(t, err, "%s", output)

@@ -1,3 +1,5 @@
+//go:build slow
+
 package codec
 
 import (
@@ -14,18 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/tier"
-)
-
-type (
-	Left struct {
-		Shared, Tie int8
-		Winner      int `json:"Won"`
-	}
-	Right struct {
-		Tie, Won int8
-		Only     string
-		*Paint
-	}
 )
 
 // mixed has a field for each form and each option of JSON.

@@ -227,3 +227,15 @@ func (h host) MarshalText() ([]byte, error) { return h.AppendText([]byte("ip:"))
 func (h *host) UnmarshalText(text []byte) error {
 	return h.Addr.UnmarshalText(bytes.TrimPrefix(text, []byte("ip:")))
 }
+
+type (
+	Left struct {
+		Shared, Tie int8
+		Winner      int `json:"Won"`
+	}
+	Right struct {
+		Tie, Won int8
+		Only     string
+		*Paint
+	}
+)

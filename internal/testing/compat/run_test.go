@@ -36,7 +36,7 @@ type run struct {
 
 // test runs the tests of a directory.
 func (tr tree) test(t *testing.T, dir, mode string, flags ...string) run {
-	command := exec.CommandContext(t.Context(), "go", "test", "-json", "-trimpath", "-vet=off", "-count=1", "-timeout=15m")
+	command := exec.CommandContext(t.Context(), "go", "test", "-json", "-tags=slow", "-trimpath", "-vet=off", "-count=1", "-timeout=15m")
 	command.Args = append(command.Args, flags...)
 	command.Dir = tr.path(dir)
 	command.Env = slices.Concat(command.Environ(), strings.Fields(mode), []string{"GOWORK="})

@@ -137,7 +137,7 @@ func (t *Tests) program(ctx context.Context, m Mutant, pkg string) (string, erro
 			if err != nil {
 				return "", err
 			}
-			return compile(ctx, t.root, m, dir, "./"+pkg, "test", "-c", "-vet=off")
+			return compile(ctx, t.root, m, dir, "./"+pkg, "test", "-c", "-tags=slow", "-vet=off")
 		})
 	}
 	result := t.programs[b]

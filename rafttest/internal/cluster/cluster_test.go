@@ -3,7 +3,6 @@ package cluster
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/anishathalye/porcupine"
 	"github.com/stretchr/testify/assert"
@@ -76,7 +75,7 @@ func TestLinearizabilityFailureNamesTheFirstWrongAnswer(t *testing.T) {
 			require.Equal(t, tt.want, strings.Split(c.Violation.Detail, "\n")[1:])
 		})
 	}
-	require.Empty(t, explain(strict, answers(t, "x=1, x: 2").operations(), time.Nanosecond), "explain returns nothing if the check takes too long")
+	require.Empty(t, explain(strict, answers(t, "x=1, x: 2").operations(), 0), "explain returns nothing if the check takes too long")
 }
 
 func TestUnreportedTransferIsDescribed(t *testing.T) {

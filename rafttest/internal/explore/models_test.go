@@ -31,6 +31,7 @@ var statesOf = map[string]uint64{
 }
 
 func TestEveryModelIsExploredToItsEnd(t *testing.T) {
+	tier.Slow(t)
 	for _, m := range Models() {
 		t.Run(m.Name, func(t *testing.T) {
 			if !tier.Full() && statesOf[m.Name] > quickModel {

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
 )
 
@@ -116,4 +117,18 @@ func TestCopyOfDisksIsAStateThatExisted(t *testing.T) {
 			require.Contains(t, []uint64{first - 1, first}, binary.BigEndian.Uint64(f.extents[0].data[1:]))
 		}
 	}
+}
+
+// On Windows, a locked file cannot be opened.
+func TestLockFileIsCopiedWithoutOpeningIt(t *testing.T) {
+	dir := t.TempDir()
+	lock, err := raftlog.OS().Lock(filepath.Join(dir, "LOCK"))
+	require.NoError(t, err)
+	defer lock.Close()
+	im, err := realDir(dir).read()
+	require.NoError(t, err)
+	require.True(t, im.hasFiles())
+
+	_, err = readExtents(filepath.Join(dir, "unreadable"), 1)
+	require.Error(t, err, "a file with data must be read")
 }
