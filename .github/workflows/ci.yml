@@ -1,4 +1,5 @@
 # Runs .ci/run on each pull request and tag, .ci/release on main, and the parts of .ci/long each night or on demand.
+# Each night, also runs the README's tests on macOS, Windows and arm64.
 # Repeats the new and changed tests of a pull request.
 # Checks the pins on main and at each release.
 name: CI
@@ -124,6 +125,28 @@ jobs:
         run: |
           echo "Other failures: $FOUND. The job race has the log."
           test "$FOUND" = none
+
+  systems:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [macos-latest, windows-latest, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 90
+    env:
+      CI: "" # as for a user, a test is skipped if it needs a missing program
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache-dependency-path: "**/go.sum"
+      - run: go test ./...
+      - if: ${{ !cancelled() }}
+        run: go test -tags slow -timeout 30m ./... ./raftsql/... ./raftfsm/...
 
   parts:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'

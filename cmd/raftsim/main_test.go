@@ -146,6 +146,7 @@ func TestRunReportsResultsAfterSignal(t *testing.T) {
 
 // In this run, a worker sends to the same host before and after a fetch, within one step.
 func TestRunMachineKeepsFramesIntactAcrossAFetch(t *testing.T) {
+	tier.Slow(t)
 	status, stdout, stderr := program(t, "run", "-machine", "-seed", "17987000149", "-shrink", "0", "-out", t.TempDir())
 	require.Equal(t, exitPass, status, stdout+stderr)
 }

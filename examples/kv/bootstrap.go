@@ -29,12 +29,14 @@ var (
 // discover returns the initial members if this member must bootstrap, and nil if it must wait for a leader.
 // Silence proves nothing, so it asks until it knows. That delays no new cluster, which needs a majority anyway.
 func (n *node) discover(ctx context.Context) ([]raft.Peer, error) {
+	var logged string
 	for attempt := 1; ; attempt++ {
 		initial, err := n.decide(n.askListed(ctx))
 		if err == nil || errors.Is(err, raft.ErrDataLoss) {
 			return initial, err
 		}
-		if attempt%100 == 10 {
+		if attempt%100 == 10 && err.Error() != logged {
+			logged = err.Error()
 			n.logger.Warn("the log is empty: waiting for other members", "id", n.id, "members", n.members, "reason", err)
 		}
 		if err := sleep(ctx, tick); err != nil {

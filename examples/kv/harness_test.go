@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -43,6 +44,9 @@ type launch struct {
 }
 
 func inBubble(t *testing.T, test func(*testing.T, *bubble)) {
+	// Two collections empty each sync.Pool. A database may keep channels in one, and they work only in their own bubble.
+	defer runtime.GC()
+	defer runtime.GC()
 	synctest.Test(t, func(t *testing.T) {
 		b := &bubble{t: t, port: 7000, snapshotEvery: 1000, disks: map[uint64]*memfs.FS{}, launches: map[uint64]*launch{}}
 		defer func() {

@@ -39,6 +39,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -111,7 +112,11 @@ func suggest(n *node) {
 	}
 	suggested.Do(func() {
 		time.Sleep(10 * tick) // the other members may still be logging the election
-		log.Printf("the cluster has a leader; try: curl -X PUT -d hello http://%s/keys/greeting", n.members[n.id])
+		curl := "curl"
+		if runtime.GOOS == "windows" {
+			curl = "curl.exe" // in Windows PowerShell, curl is another command
+		}
+		log.Printf("the cluster has a leader; try: %s -X PUT -d hello http://%s/keys/greeting", curl, n.members[n.id])
 	})
 }
 

@@ -107,10 +107,11 @@ func makeDir(path string) error {
 func (d *dir) removeAbandoned() {
 	entries, _ := os.ReadDir(d.path(unfinishedDir))
 	for _, entry := range entries {
-		info, err := entry.Info()
+		path := filepath.Join(d.path(unfinishedDir), entry.Name())
+		info, err := os.Lstat(path) // on Windows, entry.Info may lag behind an open file
 		abandoned := err == nil && time.Since(info.ModTime()) > abandonedAfter
 		if abandoned && filepath.Ext(entry.Name()) == ".tmp" {
-			_ = os.Remove(filepath.Join(d.path(unfinishedDir), entry.Name()))
+			_ = os.Remove(path)
 		}
 	}
 }

@@ -31,11 +31,12 @@ func RealDisk(dir string) pages.Disk {
 
 // sizeOf leaves out files that vanish meanwhile.
 func sizeOf(dir, name string) (bytes int64) {
-	_ = fs.WalkDir(os.DirFS(filepath.Join(dir, name)), ".", func(_ string, entry fs.DirEntry, err error) error {
+	root := os.DirFS(filepath.Join(dir, name))
+	_ = fs.WalkDir(root, ".", func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return nil
 		}
-		if info, err := entry.Info(); err == nil {
+		if info, err := fs.Lstat(root, path); err == nil { // on Windows, entry.Info may lag behind an open file
 			bytes += info.Size()
 		}
 		return nil

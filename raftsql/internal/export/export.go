@@ -11,7 +11,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
@@ -40,7 +39,7 @@ func Run(dir, file string, o Options) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, raft.ErrDataLoss), errors.Is(err, syscall.EIO), errors.Is(err, replica.ErrConfig) && hasOnlyDatabase(dir):
+	case errors.Is(err, raft.ErrDataLoss), pages.IsIOError(err), errors.Is(err, replica.ErrConfig) && hasOnlyDatabase(dir):
 		return fmt.Errorf(`raftsql: exporting %s: %w. Export another member. If no member's data is intact, `+
 			`use "raftsql export --salvage" with all their data directories`, dir, err)
 	}

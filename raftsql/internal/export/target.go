@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/replica"
@@ -51,8 +52,14 @@ func errExists(file string) error {
 }
 
 // resolve follows links before it handles "..", as the system does.
-func resolve(dir string) (string, error) {
-	dir, err := filepath.EvalSymlinks(cmp.Or(dir, "."))
+func resolve(dir string) (_ string, err error) {
+	// Windows handles ".." first, and has paths such as \data and C:data, which are not below the working directory.
+	if runtime.GOOS == "windows" {
+		if dir, err = filepath.Abs(cmp.Or(dir, ".")); err != nil {
+			return "", err
+		}
+	}
+	dir, err = filepath.EvalSymlinks(cmp.Or(dir, "."))
 	if err != nil || filepath.IsAbs(dir) {
 		return dir, err
 	}

@@ -11,7 +11,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/raftlog"
@@ -65,7 +64,7 @@ func (w *wreck) build() error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return w.buildFrom(nil)
-	case errors.Is(err, raft.ErrDataLoss), errors.Is(err, syscall.EIO):
+	case errors.Is(err, raft.ErrDataLoss), pages.IsIOError(err):
 		return w.buildFromDamaged(err)
 	case err != nil:
 		return err

@@ -14,7 +14,6 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
-	"syscall"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/raftlog"
@@ -157,7 +156,7 @@ func (s *Store) load(f *File) (note []byte, _ error) {
 	}
 	defer file.Close()
 	data, err := io.ReadAll(io.NewSectionReader(file, 0, math.MaxInt64))
-	if errors.Is(err, syscall.EIO) {
+	if IsIOError(err) {
 		return nil, (&ReadError{what: "the checkpoint", dir: s.disk.Dir, cause: err}).AsLoss() // another member may help
 	} else if err != nil {
 		return nil, err
@@ -271,7 +270,7 @@ func (s *Store) Discard() error {
 func (s *Store) syncDirPatiently() error {
 	for {
 		err := s.synced(s.disk.FS.SyncDir(s.disk.Dir))
-		if !noDescriptors(err) || s.AwaitRoom == nil {
+		if !noDescriptors.matches(err) || s.AwaitRoom == nil {
 			return err
 		}
 		if again := s.AwaitRoom(); !again {
@@ -308,7 +307,7 @@ func (s *Store) syncBlocks() error {
 
 // synced keeps the error of a sync. The system may have dropped the data, and would let the next one succeed.
 func (s *Store) synced(err error) error {
-	if err == nil || noDescriptors(err) {
+	if err == nil || noDescriptors.matches(err) {
 		return err
 	}
 	return s.fail(fmt.Errorf("raftsql: syncing the database: %w", err))

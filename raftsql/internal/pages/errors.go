@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"runtime"
 	"sync/atomic"
-	"syscall"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/raftlog"
@@ -14,18 +12,10 @@ import (
 
 // Explain makes the error of a write match raftlog.ErrFull, if the disk has no room.
 func Explain(err error) error {
-	const windowsHandleDiskFull, windowsDiskFull = 39, 112
-	code, _ := errors.AsType[syscall.Errno](err)
-	fullOnWindows := runtime.GOOS == "windows" && (code == windowsHandleDiskFull || code == windowsDiskFull)
-	if code == syscall.ENOSPC || code == syscall.EDQUOT || fullOnWindows {
+	if noRoom.matches(err) {
 		return fmt.Errorf("%w: %w", raftlog.ErrFull, err)
 	}
 	return err
-}
-
-// noDescriptors reports whether a file could not be opened for now. The operation has not begun.
-func noDescriptors(err error) bool {
-	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
 
 // Err returns the Failure, or else why the checkpoint could not be loaded.
@@ -53,7 +43,7 @@ func (s *Store) damage(format string, args ...any) error {
 // failWrite returns the error for a write that has failed, and keeps it unless its cause may pass.
 func (s *Store) failWrite(err error) error {
 	err = fmt.Errorf("raftsql: writing the database: %w", Explain(err))
-	if errors.Is(err, raftlog.ErrFull) || noDescriptors(err) {
+	if errors.Is(err, raftlog.ErrFull) || noDescriptors.matches(err) {
 		return err
 	}
 	return s.fail(err)

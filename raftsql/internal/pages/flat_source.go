@@ -109,7 +109,7 @@ func (s *FlatSource) read(at slot, sum uint32, to *content) (wrong, err error) {
 	switch {
 	case err == io.EOF:
 		return errFlawedFile, nil
-	case errors.Is(err, syscall.EIO):
+	case IsIOError(err):
 		return syscall.EIO, nil
 	case err == nil && to.sum() != sum:
 		return errFlawedSum, nil

@@ -15,7 +15,6 @@ import (
 	"io"
 	"slices"
 	"sync/atomic"
-	"syscall"
 )
 
 const (
@@ -204,7 +203,7 @@ func (v *View) load(n int64, to *content) error {
 		return errReleased
 	case err == io.EOF || err == nil && to.sum() != b.sum:
 		return v.store.damage("block %d, in %s, has a wrong checksum", n, segmentName(at.segment()))
-	case errors.Is(err, syscall.EIO): // a bad sector, or storage that is away for a while
+	case IsIOError(err): // a bad sector, or storage that is away for a while
 		return &ReadError{what: fmt.Sprint("block ", n), dir: v.store.disk.Dir, cause: err}
 	case err != nil:
 		return v.store.fail(fmt.Errorf("raftsql: reading the database: %w", err))

@@ -314,7 +314,10 @@ type explainer struct {
 }
 
 func (e *explainer) fits(ops []porcupine.Operation) bool {
-	result := porcupine.CheckOperationsTimeout(e.model, ops, max(1, time.Until(e.until)))
+	result := porcupine.Unknown
+	if left := time.Until(e.until); left > 0 {
+		result = porcupine.CheckOperationsTimeout(e.model, ops, left)
+	}
 	e.undecided = e.undecided || result == porcupine.Unknown
 	return result == porcupine.Ok
 }

@@ -191,11 +191,11 @@ const maxFileBytes = 16 << 20
 func readFiles(dir string) files {
 	all, size := files{}, int64(0)
 	root := os.DirFS(dir)
-	err := fs.WalkDir(root, ".", func(name string, entry fs.DirEntry, err error) error {
+	err := fs.WalkDir(root, ".", func(name string, _ fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		info, err := entry.Info()
+		info, err := fs.Lstat(root, name) // on Windows, entry.Info may lag behind an open file
 		if err != nil {
 			return err
 		}
@@ -205,7 +205,9 @@ func readFiles(dir string) files {
 			if size > maxFileBytes || !info.Mode().IsRegular() {
 				return errors.ErrUnsupported
 			}
-			data, err = fs.ReadFile(root, name)
+			if info.Size() > 0 { // on Windows, the lock file of a running database cannot be opened
+				data, err = fs.ReadFile(root, name)
+			}
 		}
 		all[name] = file{mode: info.Mode(), data: string(data)}
 		return err
