@@ -532,31 +532,61 @@ func TestPeersGiveUpACandidateWhosePredecessorIsBack(t *testing.T) {
 	})
 }
 
+// bootstrapOnly starts three servers, of which only the last one can store the bootstrap. Then it kills all.
+func (c *peers) bootstrapOnly(a, b, last uint64) {
+	var fails atomic.Bool
+	for _, server := range []uint64{a, b} {
+		c.Disk(server).Fault = func(op memfs.Op) error {
+			if fails.Load() && op.Kind == memfs.Write && strings.HasSuffix(op.Name, ".log") {
+				return syscall.EIO
+			}
+			return nil
+		}
+		c.Start(server)
+	}
+	synctest.Wait()
+	revertA, revertB := imageOf(c.t, c.Network, a), imageOf(c.t, c.Network, b) // a failed write may store a part
+	fails.Store(true)
+	c.Start(last)
+	time.Sleep(50 * tick)
+	require.NotEmpty(c.t, statusOf(c.Member(last)).Cluster)
+	for _, server := range []uint64{a, b, last} {
+		c.Kill(server)
+	}
+	revertA()
+	revertB()
+}
+
+// Servers 3 and 2 each complete a bootstrap of their own. Server 1 is an initial member of both, and decides which goes on.
+func TestPeersGiveUpNoBootstrapThatMayGoOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := planPeers(t, 3)
+		c.bootstrapOnly(1, 2, 3)
+		mount := imageOf(t, c.Network, 3)
+		c.Wipe(3)
+		c.bootstrapOnly(1, 3, 2)
+		mount()
+		c.Start(2)
+		c.Start(3)
+		time.Sleep(100 * tick)
+		require.Empty(t, statusOf(c.Member(2)).Waiting)
+		require.Empty(t, statusOf(c.Member(3)).Waiting)
+
+		c.Kill(2)
+		c.Start(1)
+		add(t, c.Member(3), 1)
+		c.Start(2)
+		time.Sleep(100 * tick)
+		require.Empty(t, statusOf(c.Member(3)).Waiting)
+		require.Contains(t, statusOf(c.Member(2)).Waiting, "move its data directory aside")
+	})
+}
+
 // Only server 3 completes a bootstrap. Its volume is then away while the servers bootstrap again.
 func TestPeersExplainBootstrapThatOthersHaveGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := planPeers(t, 3)
-		var fails atomic.Bool
-		for server := range uint64(2) {
-			c.Disk(server + 1).Fault = func(op memfs.Op) error {
-				if fails.Load() && op.Kind == memfs.Write && strings.HasSuffix(op.Name, ".log") {
-					return syscall.EIO
-				}
-				return nil
-			}
-			c.Start(server + 1)
-		}
-		synctest.Wait()
-		unwrite1, unwrite2 := imageOf(t, c.Network, 1), imageOf(t, c.Network, 2) // a failed write may store a part
-		fails.Store(true)
-		c.Start(3)
-		time.Sleep(50 * tick)
-		require.NotEmpty(t, statusOf(c.Member(3)).Cluster)
-		for _, server := range servers(3) {
-			c.Kill(server)
-		}
-		unwrite1()
-		unwrite2()
+		c.bootstrapOnly(1, 2, 3)
 		mount := imageOf(t, c.Network, 3)
 		c.Wipe(3)
 		for _, server := range servers(3) {

@@ -16,8 +16,8 @@ type peers struct {
 	// supplanted holds, for a voter, the last tick at which a stranger has claimed its address. It only
 	// serves to explain errors.
 	supplanted map[uint64]uint64
-	// stray is the result of State.Stray. occupants are by address (stray.go).
-	stray     string
+	// These explain a stray, on either side (stray.go). The keys of occupants are addresses.
+	other     otherBootstrap
 	occupants map[string]occupant
 }
 

@@ -12,16 +12,21 @@ import (
 // stray: its cluster never gets a leader, and it cannot join the other one. Only an operator may give up a directory, so
 // this file decides nothing. It lets both sides name the cause.
 
-// strayAdvice is the remedy for a stray.
-const strayAdvice = "stop this member, move its data directory aside, and start it again"
-
 // occupant is a member of another cluster that has the address of one of ours. at is the tick of its last frame.
 type occupant struct{ id, at uint64 }
 
+// otherBootstrap is another cluster that one of our initial members has bootstrapped. It had a leader at the tick `at`.
+type otherBootstrap struct {
+	cluster wire.ClusterID
+	at      uint64
+}
+
+// mayBeStray reports whether this member has neither voted nor heard a leader, so that its log holds only the bootstrap.
+func (s *State) mayBeStray() bool { return s.peers != nil && s.world.Progress().Term <= 1 }
+
 // askIfStray asks the initial members for their cluster. It is called regularly while there is no leader.
 func (s *State) askIfStray() {
-	hadLeader := s.world.Progress().AppliedTerm > 1 // the entries of a bootstrap have term 1
-	if s.peers == nil || hadLeader || s.peers.stray != "" {
+	if !s.mayBeStray() {
 		return
 	}
 	for _, id := range ids(s.world.Members().Addresses) {
@@ -29,34 +34,28 @@ func (s *State) askIfStray() {
 	}
 }
 
-// noteIfStray is called with the welcome of a member of another cluster. A directory bootstraps at most one cluster. So if
-// half of our initial members have bootstrapped that one, ours has never had a majority. The id of a recovered cluster
-// does not follow from its directories, so a recovery is never mistaken for that.
-func (s *State) noteIfStray(w *welcome, own *Record) {
-	if s.peers == nil || s.peers.stray != "" || w.Cluster == 0 || foundedID(s.world.Group(), w.Founders, w.Dirs) != w.Cluster {
+// noteIfStray is called if one of our members answers for another cluster. If that cluster has no leader, ours may still
+// be the one that goes on. The id of a recovered cluster does not follow from its directories, and split.go explains that.
+func (s *State) noteIfStray(w *welcome) {
+	if !s.mayBeStray() || w.Leader == 0 || foundedID(s.world.Group(), w.Founders, w.Dirs) != w.Cluster {
 		return
 	}
-	var others []uint64
-	for _, id := range ids(own.Founders) {
-		if w.Founders[id] != "" && w.Dirs[id] == s.world.DirOf(id) {
-			others = append(others, id)
-		}
+	known := s.Stray() != ""
+	s.peers.other = otherBootstrap{cluster: w.Cluster, at: s.world.Now()}
+	if !known {
+		s.log(slog.LevelError, "this member cannot take part in the cluster", "why", s.Stray())
 	}
-	if 2*len(others) < len(own.Founders) {
-		return
-	}
-	s.peers.stray = fmt.Sprintf("the initial members %v have bootstrapped the cluster %s without this member, probably while "+
-		"its server ran with another data directory. This member's own cluster never had a leader, so its directory "+
-		"holds no acknowledged command: %s", others, w.Cluster, strayAdvice)
-	s.log(slog.LevelError, "this member cannot take part in the cluster", "why", s.peers.stray)
 }
 
 // Stray returns the cause and the remedy if this member is a stray. Otherwise it returns "".
 func (s *State) Stray() string {
-	if s.peers == nil {
+	if !s.mayBeStray() || s.peers.other.cluster == 0 || s.world.Now() >= s.peers.other.at+answerTicks {
 		return ""
 	}
-	return s.peers.stray
+	return fmt.Sprintf("other initial members have bootstrapped the cluster %s without this member, probably while its "+
+		"server ran with another data directory, and that cluster has a leader. This member has never had one, so its "+
+		"directory holds no acknowledged command: stop this member, move its data directory aside, and start it again",
+		s.peers.other.cluster)
 }
 
 // noteOccupant is called with each frame of another cluster, unless a recovery explains it.

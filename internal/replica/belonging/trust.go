@@ -170,7 +170,7 @@ func (s *State) welcomed(f *wire.Frame) {
 	case !w.same(own):
 		if listed {
 			d.foreign.Add(f.From)
-			s.noteIfStray(w, record)
+			s.noteIfStray(w)
 		}
 		s.reportForeign(f.From, "founders", ids(w.Founders), "cluster", w.Cluster.String(), "own", s.cluster.String())
 	case s.isMember(f.From) || s.cluster != 0 && w.Key == s.key: // all members that this one knows may have been replaced

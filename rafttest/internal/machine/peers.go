@@ -26,6 +26,8 @@ type peersRun struct {
 	wrongNames []wrongName
 	// moving: a server has a new address, and the log may not have it yet. shifted: servers have swapped addresses.
 	moving, shifted bool
+	// swapped: a server has run with an empty directory in place of its own.
+	swapped bool
 	// calmSince is the last step at which a fault has delayed or dropped frames.
 	calmSince int
 }
@@ -51,8 +53,6 @@ type peerServer struct {
 	followsSince int
 	// unmounted is its own directory while it runs with an empty one, or nil.
 	unmounted *volume
-	// remounted: its directory has been away, so the others may have given up its bootstrap.
-	remounted bool
 }
 
 func (t *Test) newPeersRun(p *machinePlan) *peersRun {
@@ -90,7 +90,6 @@ func (r *peersRun) renew(s *peerServer) {
 	s.machineMember = &machineMember{host: h, group: &machineGroup{}, dir: r.newDir()}
 	h.members = []*machineMember{s.machineMember}
 	s.displaced, s.votes = false, false
-	s.remounted = false
 	disk := uint64(len(r.drawn))
 	s.id = (1+r.plan.noise(disk, 30)%9)*10_000 + disk*10 + h.id // in any order, and the last digit names the server
 	if r.name == foreignName {

@@ -34,6 +34,7 @@ func (r *peersRun) mountLate(s *peerServer, e machineEvent) {
 		due:       r.now + e.length,
 		early:     e.other%2 == 1,
 	}
+	r.swapped = true
 	r.renew(s)
 }
 
@@ -51,14 +52,13 @@ func (r *peersRun) mount(s *peerServer) {
 	s.machineMember = v.member
 	s.id = v.id
 	s.displaced = true
-	s.remounted = true
 	s.votes = false
 }
 
-// mayBeStray reports whether the others may rightly have bootstrapped another cluster than that of s: its
-// directory has been away, and its cluster has committed nothing but the bootstrap.
+// mayBeStray reports whether the others may rightly have bootstrapped another cluster than that of s: a
+// directory has been away, and the cluster of s has committed nothing but the bootstrap.
 func (r *peersRun) mayBeStray(s *peerServer) bool {
-	return s.remounted && s.group.truth.last() <= uint64(r.plan.founders)
+	return r.swapped && s.group.truth.last() <= uint64(r.plan.founders)
 }
 
 // dropUnmounted loses the directories that are not mounted. It is called when the majority is lost: new members
