@@ -53,10 +53,10 @@ type snapshots struct {
 	// persistent is set if the state machine keeps its state on disk. Snapshots then omit the state.
 	persistent bool
 	wanted     bool // a lagging member needs a snapshot that does hold the state
-	// failedFetches counts the failures in a row to receive a snapshot.
-	failedFetches uint32
-	failure       failure
-	frugal        *frugal // nil unless the machine is a replica.Pinner
+	// These count the failures in a row to receive and to save a snapshot, for logAttempt.
+	failedFetches, failedSaves uint32
+	failure                    failure
+	frugal                     *frugal // nil unless the machine is a replica.Pinner
 	// unread counts the files in a row that a receiver could not get intact.
 	unread failure
 	// stateAt is the last index that the machine's state on disk included when this member started.
@@ -264,7 +264,8 @@ func (e *Engine) Saved(g *Group, info *SnapshotInfo, err error) {
 	if errors.Is(err, ErrReplaced) {
 		return // the file of the new state takes the place of this snapshot
 	}
-	if err == nil && !info.Stateless && g.snapshots.failure.kind == health.NoSnapshot {
+	if err == nil && !info.Stateless && g.snapshots.failedSaves > 0 {
+		g.snapshots.failedSaves = 0
 		g.logger.Info("saving snapshots works again", "index", info.Index)
 	}
 	if !info.Stateless || err != nil {
@@ -273,7 +274,8 @@ func (e *Engine) Saved(g *Group, info *SnapshotInfo, err error) {
 	if err != nil {
 		g.wakeAll()
 		g.observe() // otherwise the group might rest before it has reported that
-		g.logAttempt(g.snapshots.failure.count, slog.LevelError, "saving a snapshot failed; the Raft log is not compacted until a later "+
+		g.snapshots.failedSaves++
+		g.logAttempt(g.snapshots.failedSaves, slog.LevelError, "saving a snapshot failed; the Raft log is not compacted until a later "+
 			"snapshot succeeds", "index", info.Index, "err", err)
 		g.snapshots.answer(info.Index, err)
 		return

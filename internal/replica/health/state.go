@@ -150,7 +150,7 @@ func (s *State) Told(from uint64, r Report, leader, now uint64) {
 	switch from {
 	case r.About:
 		known := s.open(from)
-		known.own = report{signs: r.Signs &^ (verdicts | Relieved | Full | SlowLink), at: now}
+		known.own = report{signs: r.Signs &^ (verdicts | Relieved | Full | Obstructed | SlowLink), at: now}
 		known.complaint.told(r.Signs.Has(Unanswered), leader, now)
 		if r.Signs.Has(Relieved) {
 			known.probation.observe(true, now)

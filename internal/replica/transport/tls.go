@@ -100,14 +100,22 @@ func renewedCertificate(c *tls.Config, hello *tls.ClientHelloInfo, host string) 
 // hostOf returns the host in an address. With Config.Dial, an address may have no port.
 func hostOf(address string) string {
 	host, _, _ := net.SplitHostPort(address)
-	return cmp.Or(host, address)
+	return withoutZone(cmp.Or(host, address))
+}
+
+// withoutZone removes the zone of an IPv6 address, which no certificate can name.
+func withoutZone(host string) string {
+	if address, err := netip.ParseAddr(host); err == nil && address.Zone() != "" {
+		return address.WithZone("").String()
+	}
+	return host
 }
 
 // nameOf returns the name that a certificate must have for an address of Config.Dial. What stands before
 // a colon may be the same for all members, as in a URL, and must not count as their name.
 func nameOf(address string) string {
 	if u, err := url.Parse(address); err == nil && u.Hostname() != "" {
-		return u.Hostname()
+		return withoutZone(u.Hostname())
 	}
 	_, port, _ := net.SplitHostPort(address)
 	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
@@ -121,9 +129,6 @@ func nameOf(address string) string {
 func clientTLS(base *tls.Config, name string) *tls.Config {
 	c := base.Clone()
 	c.ClientSessionCache = nil
-	if address, err := netip.ParseAddr(name); err == nil {
-		name = address.WithZone("").String() // no certificate names the zone of an IPv6 address
-	}
 	c.ServerName = cmp.Or(c.ServerName, name)
 	if c.InsecureSkipVerify && !verifiesByCallback(c) {
 		c.VerifyConnection = func(s tls.ConnectionState) error {

@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"crypto/tls"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -9,6 +8,7 @@ import (
 
 func TestCertificateNeedsNoZone(t *testing.T) {
 	for address, want := range map[string]string{"[fe80::7%eth0]:7000": "fe80::7", "[fe80::7]:7000": "fe80::7", "a%b:7000": "a%b"} {
-		assert.Equal(t, want, clientTLS(&tls.Config{}, hostOf(address)).ServerName)
+		assert.Equal(t, want, hostOf(address))
+		assert.Equal(t, want, nameOf(address))
 	}
 }

@@ -37,10 +37,11 @@ func trouble(s replica.Status) string {
 // BlameFullDisks makes the error of a wait match ErrFull if no majority has room.
 func BlameFullDisks(s replica.Status, err error) error {
 	var full []uint64
-	withRoom := 0
+	withRoom, obstructed := 0, false
 	for _, m := range s.Members {
 		if m.Voter && m.Full {
 			full = append(full, m.ID)
+			obstructed = obstructed || m.Trouble == logCannotGrow
 		} else if m.Voter {
 			withRoom++
 		}
@@ -48,8 +49,23 @@ func BlameFullDisks(s replica.Status, err error) error {
 	if len(full) == 0 || withRoom > len(full) {
 		return err
 	}
+	if obstructed {
+		return fmt.Errorf("%w; %w", err, &obstructedError{full})
+	}
 	return fmt.Errorf("%w; %w on members %v", err, replica.ErrFull, full)
 }
+
+// logCannotGrow is the MemberStatus.Trouble of a member that is Full, but has disk space. That text never changes.
+const logCannotGrow = "its log cannot grow"
+
+// obstructedError names members. It matches replica.ErrFull, but does not call their disks full.
+type obstructedError struct{ ids []uint64 }
+
+func (e *obstructedError) Error() string {
+	return fmt.Sprintf("the logs of members %v cannot grow: see the cause in the status of each", e.ids)
+}
+
+func (*obstructedError) Unwrap() error { return replica.ErrFull }
 
 func (e *Engine) waitError(ctx context.Context, what string, lock turn.Lock) error {
 	s, q := e.Status(), e.queue(lock)
