@@ -22,8 +22,14 @@ type pebbleState struct {
 	batch *pebble.Batch // the changes since the last Commit; only one goroutine may use it
 }
 
+// quietLogger drops Pebble's routine lines, which would bury the output of a failed test.
+type quietLogger struct{ pebble.Logger }
+
+func (quietLogger) Infof(string, ...any) {}
+
 func (s *pebbleState) Load() (at position, err error) {
-	if s.db, err = pebble.Open(filepath.Join(s.dir, "state"), &pebble.Options{}); err != nil {
+	options := pebble.Options{Logger: quietLogger{pebble.DefaultLogger}}
+	if s.db, err = pebble.Open(filepath.Join(s.dir, "state"), &options); err != nil {
 		return at, err
 	}
 	s.batch = s.db.NewIndexedBatch()
