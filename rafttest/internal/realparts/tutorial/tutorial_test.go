@@ -21,7 +21,7 @@ func TestTutorialOnBolt(t *testing.T) {
 
 func TestTutorialOnPebble(t *testing.T) {
 	race.Skip(t) // Pebble takes minutes to compile for the race detector
-	testTutorial(t, "pebble")
+	testTutorial(t, "pebble", "TestPebbleNoticesLostTable")
 }
 
 // testTutorial takes the prefix of a state's type and files, and the tests in those files.

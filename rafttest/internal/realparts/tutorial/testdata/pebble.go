@@ -2,10 +2,13 @@ package main
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/gob"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
+	"math"
 	"path/filepath"
 	"strings"
 
@@ -20,6 +23,8 @@ type pebbleState struct {
 	dir   string
 	db    *pebble.DB
 	batch *pebble.Batch // the changes since the last Commit; only one goroutine may use it
+	// commits is the number of the last batch.
+	commits uint64
 }
 
 // quietLogger drops Pebble's routine lines, which would bury the output of a failed test.
@@ -37,10 +42,44 @@ func (s *pebbleState) Load() (at position, err error) {
 	if err == nil && stored != nil {
 		err = json.Unmarshal(stored, &at)
 	}
+	if err == nil && stored != nil {
+		err = s.checkCommits()
+	}
 	if err != nil {
 		return at, errors.Join(err, s.Close())
 	}
 	return at, nil
+}
+
+// With a corrupt MANIFEST, Pebble loses tables without an error, but may keep later batches, and so the position. So each
+// batch sets a key with its number, and deletes that of the batch before. Only the key 0 stays. A gap leaves other keys.
+func commitKey(number uint64) []byte { return binary.BigEndian.AppendUint64([]byte("commit/"), number) }
+
+func (s *pebbleState) numberBatch() error {
+	s.commits++
+	if s.commits == 1 {
+		return errors.Join(s.batch.Set(commitKey(0), nil, nil), s.batch.Set(commitKey(1), nil, nil))
+	}
+	return errors.Join(s.batch.Delete(commitKey(s.commits-1), nil), s.batch.Set(commitKey(s.commits), nil, nil))
+}
+
+func (s *pebbleState) checkCommits() error {
+	keys, err := s.db.NewIter(&pebble.IterOptions{LowerBound: commitKey(0), UpperBound: commitKey(math.MaxUint64)})
+	if err != nil {
+		return err
+	}
+	var numbers []uint64
+	for keys.First(); keys.Valid(); keys.Next() {
+		s.commits = binary.BigEndian.Uint64(keys.Key()[len("commit/"):])
+		numbers = append(numbers, s.commits)
+	}
+	if err := keys.Close(); err != nil {
+		return err
+	}
+	if len(numbers) != 2 || numbers[0] != 0 {
+		return fmt.Errorf("the database in %s has lost writes: move it away, and the next start rebuilds it", filepath.Join(s.dir, "state"))
+	}
+	return nil
 }
 
 func (s *pebbleState) Close() error { return errors.Join(s.batch.Close(), s.db.Close()) }
@@ -75,7 +114,7 @@ func (s *pebbleState) Commit(at position) error {
 	if err != nil {
 		return err
 	}
-	if err := s.batch.Set([]byte(pebblePosition), encoded, nil); err != nil {
+	if err := errors.Join(s.numberBatch(), s.batch.Set([]byte(pebblePosition), encoded, nil)); err != nil {
 		return err
 	}
 	batch := s.batch
