@@ -171,7 +171,8 @@ func TestExportRefusesFile(t *testing.T) {
 		"": replica.ErrConfig, "a/x.db": replica.ErrConfig, "b/../a/log/x.db": replica.ErrConfig,
 		"backup.db": fs.ErrExist, "b": fs.ErrExist, "old.db": fs.ErrExist, "none/x.db": fs.ErrNotExist,
 	}
-	if os.Symlink("a/snapshots/0", "link") == nil {
+	_ = os.Symlink("a/snapshots/0", "link") // Windows needs a privilege, and Wine only pretends
+	if _, err := os.Readlink("link"); err == nil {
 		cases["link/x.db"] = replica.ErrConfig
 	}
 	before := fingerprints(".")

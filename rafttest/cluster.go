@@ -49,7 +49,7 @@ type Cluster[M replica.Machine[C, R], C, R any] struct {
 func NewCluster[M replica.Machine[C, R], C, R any](t testing.TB, n int, create func(dir string) M, configure ...func(*replica.Config)) *Cluster[M, C, R] {
 	t.Helper()
 	c := &Cluster[M, C, R]{create: create, members: map[uint64]*replica.Member[M, C, R]{}}
-	c.dirs = t.TempDir() // first, so that it is removed after the members have ended
+	c.dirs = machineDirs(t) // first, so that it is removed after the members have ended
 	c.Network = NewNetwork(t, n, configure...)
 	for id := range uint64(n) {
 		c.Start(id + 1)

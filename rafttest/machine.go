@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -162,7 +163,7 @@ const (
 // cluster, the message contains a short test that repeats the failure.
 func (m Machine[M, C, R]) Run(t testing.TB) {
 	t.Helper()
-	test, err := m.test(t.TempDir())
+	test, err := m.test(machineDirs(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -232,6 +233,20 @@ func (m Machine[M, C, R]) Simulate(seed uint64) (*MachineFailure, error) {
 // violates the same rule, until ctx is done.
 func (m Machine[M, C, R]) Shrink(ctx context.Context, f *MachineFailure) (*MachineFailure, error) {
 	return m.inDir(func(test *machine.Test) *machine.Broken { return test.Shrink(ctx, (*machine.Broken)(f)) })
+}
+
+// machineDirs returns a temporary directory for state machines. One without Close leaves files open, and so may a snapshot
+// that is never written. Windows deletes no open file, and t.TempDir would fail the test for that.
+func machineDirs(t testing.TB) string {
+	if runtime.GOOS != "windows" {
+		return t.TempDir()
+	}
+	dir, err := os.MkdirTemp("", "rafttest-")
+	if err != nil {
+		t.Fatalf("rafttest: %v", err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return dir
 }
 
 func (m Machine[M, C, R]) inDir(use func(*machine.Test) *machine.Broken) (*MachineFailure, error) {

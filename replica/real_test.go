@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"path/filepath"
+	"runtime"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -128,7 +129,9 @@ func TestRealSocketsAndDirectories(t *testing.T) {
 			require.NoError(t, members[3].Read(ctx, func(c Counters) { assert.Equal(t, visits, c["visits"]) }))
 			add(t, members[3], visits+1)
 			assert.NotZero(t, members[3].Metrics().SnapshotsReceived)
-			assert.NotZero(t, members[3].Metrics().LogTime)
+			if runtime.GOOS != "windows" { // its clock may be too coarse for a fast disk
+				assert.NotZero(t, members[3].Metrics().LogTime)
+			}
 
 			members[4] = s.start(4, configure, joins)
 			require.NoError(t, members[2].Replace(ctx, 1, 4, s.address(4)))

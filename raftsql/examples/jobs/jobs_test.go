@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -72,9 +73,13 @@ func TestOneMemberServesWithTLS(t *testing.T) {
 	clients, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	ctx, stop := context.WithCancel(t.Context())
+	name := "odd ?#% name"
+	if runtime.GOOS == "windows" {
+		name = "odd #% name" // no name may have a question mark there
+	}
 	ended := make(chan error, 1)
 	go func() {
-		ended <- run(ctx, replica.Config{Dir: filepath.Join(dir, "odd ?#% name"), ID: 1, Members: map[uint64]string{1: "127.0.0.1:0"}}, clients, dir, false)
+		ended <- run(ctx, replica.Config{Dir: filepath.Join(dir, name), ID: 1, Members: map[uint64]string{1: "127.0.0.1:0"}}, clients, dir, false)
 	}()
 	client := http.Client{Transport: &http.Transport{TLSClientConfig: trusted}, Timeout: time.Minute}
 	for _, path := range []string{"/jobs", "/raft/"} {

@@ -376,8 +376,10 @@ func (s *Store) writeCheckpoint(data iter.Seq[[]byte]) error {
 	if err != nil {
 		return s.failWrite(err)
 	}
-	if err := s.synced(s.disk.FS.Rename(s.path(next), s.path(checkpointName))); err != nil {
-		return err
+	if err := s.disk.FS.Rename(s.path(next), s.path(checkpointName)); inUse.matches(err) {
+		return fmt.Errorf("raftsql: replacing the database's checkpoint: %w", err) // nothing has changed, so a later Save may work
+	} else if err != nil {
+		return s.synced(err)
 	}
 	s.reserve(size)
 	return nil

@@ -20,6 +20,11 @@ var (
 		unix:    []syscall.Errno{syscall.EMFILE, syscall.ENFILE},
 		windows: []syscall.Errno{4}, // ERROR_TOO_MANY_OPEN_FILES
 	}
+	// With inUse, another program has a file open, such as a virus scanner. Windows then refuses to replace the file.
+	inUse = systemError{
+		unix:    []syscall.Errno{syscall.EBUSY},
+		windows: []syscall.Errno{5, 32}, // ERROR_ACCESS_DENIED, ERROR_SHARING_VIOLATION
+	}
 	ioError = systemError{
 		unix: []syscall.Errno{syscall.EIO},
 		// ERROR_CRC, ERROR_SECTOR_NOT_FOUND, ERROR_READ_FAULT, ERROR_DEVICE_HARDWARE_ERROR, ERROR_IO_DEVICE, ERROR_FILE_CORRUPT

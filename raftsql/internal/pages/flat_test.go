@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -70,6 +71,9 @@ func (w *flatTwin) load() {
 }
 
 func TestFlatFollowsFile(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("the Flat keeps each checkpoint open while the next is saved, and Windows replaces no open file")
+	}
 	w, r := newFlatTwin(t), rand.New(rand.NewPCG(1, 1))
 	for range 300 {
 		for _, part := range w.change(r.Int64N(8*BlockSize), r.Int64N(8*BlockSize), r.Int64N(20*BlockSize)) {

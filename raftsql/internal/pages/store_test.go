@@ -194,6 +194,27 @@ func TestDamageIsFound(t *testing.T) {
 	}
 }
 
+// On Windows, a virus scanner or a backup program may have the checkpoint open for a moment.
+func TestCheckpointInUseStopsNoStore(t *testing.T) {
+	files := memfs.New()
+	files.Windows = true
+	s, f, _ := open(t, files)
+	file := &File{Current: filled(t, f.Current, 1, 3)}
+	require.NoError(t, s.Save(file, []byte("first")))
+	scanner, err := files.Open("/db/checkpoint", false)
+	require.NoError(t, err)
+	require.Error(t, s.Save(file, []byte("second")))
+	require.NoError(t, s.Failure())
+	_, _, note := open(t, files.Clone())
+	require.Equal(t, "first", note)
+
+	require.NoError(t, scanner.Close())
+	require.NoError(t, s.Save(file, []byte("second")))
+	_, stored, note := open(t, files.Clone())
+	require.Equal(t, "second", note)
+	require.Equal(t, contentOf(t, file.Current), contentOf(t, stored.Current))
+}
+
 func TestFullDiskFailsOnlyDraftsAndCheckpoints(t *testing.T) {
 	log, contents := randomLog(t, rand.New(rand.NewPCG(3, 0)), 20)
 	files := memfs.New()

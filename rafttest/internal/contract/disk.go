@@ -172,7 +172,9 @@ func (t *Tester) kill(run func(*instance)) (dir string) {
 	if t.habits.background && t.habits.outlivesClose {
 		return image.writeTo(t.newDir())
 	}
-	must(os.RemoveAll(c.dir))
+	if err := os.RemoveAll(c.dir); err != nil { // Windows deletes no file that Close has left open
+		return image.writeTo(t.newDir())
+	}
 	return image.writeTo(c.dir) // the files may refer to their own path
 }
 
