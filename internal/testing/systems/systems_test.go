@@ -58,6 +58,9 @@ func TestDirectoriesMoveAmongSystems(t *testing.T) {
 			for id := 1; id <= 3; id++ {
 				c.start(id, systems[id%3])
 			}
+			for id := 1; id <= 3; id++ {
+				c.insist(id, e.method, "first", e.body) // a bootstrap may need all members
+			}
 			written := map[string]string{}
 			for round := 1; round <= len(systems); round++ {
 				for id := 1; id <= 3; id++ {
