@@ -23,8 +23,7 @@ var (
 	// new id. Never start from an older copy of the directory: it lacks later votes and commands.
 	ErrIdentity = engine.ErrIdentity
 	// ErrFull: a disk is full, or a member's log cannot grow for another reason; the message says which.
-	// Commands are refused until that is fixed, and so are
-	// reads on a member that cannot catch up.
+	// Commands are refused until that is fixed, and so are reads on a member that cannot catch up.
 	ErrFull = raftlog.ErrFull
 	// ErrOverloaded: the command was rejected because commands arrive faster than the state machine can apply them,
 	// and it would have risked missing its deadline.

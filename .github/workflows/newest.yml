@@ -26,5 +26,5 @@ jobs:
       - name: Let tests mount disks and make networks in namespaces of their own
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/update
-      - run: RAFTTEST_LONG=ci go test -timeout 40m work
-      - run: RAFTTEST_LONG=1 go test ./internal/replica/codec
+      - run: RAFTTEST_LONG=ci go test -tags slow -timeout 40m work
+      - run: RAFTTEST_LONG=1 go test -tags slow ./internal/replica/codec
