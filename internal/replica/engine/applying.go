@@ -209,7 +209,7 @@ func (g *Group) hand(entries []*raftpb.Entry) error {
 	g.health.Handed(g.applying.index, g.engine.now)
 	g.snapshots.failure.advanced()
 	if !g.in(modeMending) {
-		g.snapshots.failedFetches = 0 // it has caught up without that snapshot
+		g.snapshots.forgetFailedFetches()
 	}
 	g.applying.noteReplay(&g.node, entries)
 	g.belong(belonging.Applied{})

@@ -47,6 +47,9 @@ func (n *node) logAttempt(nth uint32, level slog.Level, text string, args ...any
 	n.logger.Log(context.Background(), level, text, args...)
 }
 
+// forgetFailedFetches is called when the machine gets entries, so that it no longer needs that snapshot.
+func (s *snapshots) forgetFailedFetches() { s.failedFetches = 0 }
+
 // forget is called when the cause seems to be gone.
 func (f *failure) forget() { *f = failure{} }
 

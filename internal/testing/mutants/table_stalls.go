@@ -13,8 +13,8 @@ var tableStalls = []Mutant{
 		Number: "71b", Name: "stalled-member-leads-again", File: "internal/replica/health/state.go",
 		Change:   "A member whose state machine has stalled gets the leadership back because of its priority.",
 		Expected: rules(Recovery),
-		Old:      `(verdicts | Relieved | Full | SlowLink)`,
-		New:      `(verdicts | Relieved | Full | SlowLink | Stalled | SlowMachine)`,
+		Old:      `(verdicts | Relieved | Full | Obstructed | SlowLink)`,
+		New:      `(verdicts | Relieved | Full | Obstructed | SlowLink | Stalled | SlowMachine)`,
 	},
 	{
 		Number: "71c", Name: "stalled-leader-rests", File: "internal/replica/engine/rest.go",
