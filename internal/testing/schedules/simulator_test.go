@@ -5,6 +5,13 @@ import "github.com/raft/raft/internal/testing/mutants"
 // ofSimulator has the runs in which the simulator must raise no alarm. Each name says what happens.
 var ofSimulator = []saved{
 	{
+		name:   "a corrupt member fetches a snapshot after all faults, and no transfer breaks any more",
+		undo:   replace("rafttest/internal/machine/member.go", `!r.plan.trials && !r.mending &&`, `!r.plan.trials &&`),
+		breaks: mutants.Recovery,
+		schedule: `seed 3630, 3 members, snapshots after 2000 bytes
+100 rot 2 0 5`,
+	},
+	{
 		name:   "a leader with a corrupt state is demoted, and repaired before it hands over",
 		undo:   replace("rafttest/internal/machine/roles.go", `v.Lead == id`, `v.Leads.Term != 0`),
 		breaks: mutants.Roles,

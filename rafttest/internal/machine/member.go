@@ -297,7 +297,8 @@ func (r *machineRun) fetchSnapshot(m *machineMember, byID func(uint64) *machineM
 	m.fetch = nil
 	m.host.active = true
 	from := byID(wanted.From)
-	breaks := !r.plan.trials && r.plan.noise(uint64(r.now), m.host.id, breakSalt)%breaksOneIn == 0
+	// A broken transfer is a fault. Each doubles the pause before the next, so a few would outlast any limit of heal.
+	breaks := !r.plan.trials && !r.mending && r.plan.noise(uint64(r.now), m.host.id, breakSalt)%breaksOneIn == 0
 	sourceDown := from == nil || from.sim == nil
 	if breaks || sourceDown || r.isCut(m.host.id, from.host.id) || dropsLarge(from.host, m.host) {
 		m.sim.Fetched(wanted, nil, errBroken)
