@@ -1,3 +1,5 @@
+//go:build slow
+
 package program_test
 
 import (
@@ -12,19 +14,6 @@ import (
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest/internal/program"
 )
-
-// firstFailure returns the first failing one of up to 20 runs.
-func firstFailure(t *testing.T, cfg program.Config) (program.Config, *program.Failure) {
-	t.Helper()
-	for range 20 {
-		if f := program.Run(t, cfg).Failure; f != nil {
-			return cfg, f
-		}
-		cfg.Seed++
-	}
-	t.Fatal("all runs have passed")
-	return cfg, nil
-}
 
 func TestShrinkFindsAShortRunThatFailsAgain(t *testing.T) {
 	tier.LongWithRace(t)
