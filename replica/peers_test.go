@@ -534,6 +534,16 @@ func TestPeersGiveUpACandidateWhosePredecessorIsBack(t *testing.T) {
 
 // bootstrapOnly starts three servers, of which only the last one can store the bootstrap. Then it kills all.
 func (c *peers) bootstrapOnly(a, b, last uint64) {
+	// Rarely, a failed write stops a server before the last one has heard from it.
+	for range 10 {
+		if c.tryBootstrapOnly(a, b, last) {
+			return
+		}
+	}
+	c.t.Fatalf("server %d does not bootstrap", last)
+}
+
+func (c *peers) tryBootstrapOnly(a, b, last uint64) (stored bool) {
 	var fails atomic.Bool
 	for _, server := range []uint64{a, b} {
 		c.Disk(server).Fault = func(op memfs.Op) error {
@@ -549,12 +559,13 @@ func (c *peers) bootstrapOnly(a, b, last uint64) {
 	fails.Store(true)
 	c.Start(last)
 	time.Sleep(50 * tick)
-	require.NotEmpty(c.t, statusOf(c.Member(last)).Cluster)
+	stored = statusOf(c.Member(last)).Cluster != ""
 	for _, server := range []uint64{a, b, last} {
 		c.Kill(server)
 	}
 	revertA()
 	revertB()
+	return stored
 }
 
 // Servers 3 and 2 each complete a bootstrap of their own. Server 1 is an initial member of both, and decides which goes on.
