@@ -31,15 +31,15 @@ type example struct {
 	name    string
 	clients int
 	flags   func(base int) string
-	// A request with this method for path+key writes the key. Its response, or else its body, is the new value.
-	method, path, body string
+	// A request with this method for path+key+query writes the key. Its response, or else its body, is the new value.
+	method, path, query, body string
 }
 
 var examples = []example{
 	{name: "kv", method: "PUT", path: "/keys/", body: "value", flags: func(base int) string {
 		return fmt.Sprintf("-snapshot-every=10 -members=1=127.0.0.1:%d,2=127.0.0.1:%d,3=127.0.0.1:%d", base+1, base+2, base+3)
 	}},
-	{name: "counters", method: "POST", path: "/", clients: 1000, flags: func(base int) string {
+	{name: "counters", method: "POST", path: "/", query: "?by=1", clients: 1000, flags: func(base int) string {
 		return fmt.Sprint("-snapshot=500 -port=", base)
 	}},
 }
@@ -136,19 +136,20 @@ func (c *cluster) address(id int) string { return fmt.Sprint("127.0.0.1:", c.bas
 // insist repeats a request until it succeeds, and returns the response.
 func (c *cluster) insist(id int, method, key, body string) string {
 	client := http.Client{Timeout: 20 * time.Second}
+	var text []byte
 	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-		request, err := http.NewRequest(method, "http://"+c.address(id)+c.path+key, strings.NewReader(body))
+		request, err := http.NewRequest(method, "http://"+c.address(id)+c.path+key+c.query, strings.NewReader(body))
 		require.NoError(c.t, err)
 		response, err := client.Do(request)
 		if err != nil {
 			continue
 		}
-		text, err := io.ReadAll(response.Body)
+		text, err = io.ReadAll(response.Body)
 		if errors.Join(err, response.Body.Close()) == nil && response.StatusCode == http.StatusOK {
 			return strings.TrimSpace(string(text))
 		}
 	}
 	log, _ := os.ReadFile(filepath.Join(c.dir, fmt.Sprint("log", id))) // it only explains the failure
-	c.t.Fatalf("member %d does not serve %s %s:\n%s", id, method, key, log)
+	c.t.Fatalf("member %d does not serve %s %s; its last response is %q:\n%s", id, method, key, text, log)
 	return ""
 }
