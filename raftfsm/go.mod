@@ -5,7 +5,7 @@ go 1.26.0
 require (
 	github.com/hashicorp/go-hclog v1.6.3
 	github.com/hashicorp/raft v1.7.3
-	github.com/raft/raft v0.0.0-20270103162606-2931b28c07c1
+	github.com/raft/raft v0.0.0-20270103173729-990cd42e4bee
 	github.com/stretchr/testify v1.12.1
 )
 

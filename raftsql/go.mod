@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/ncruces/go-sqlite3 v0.38.0
-	github.com/raft/raft v0.0.0-20270103162606-2931b28c07c1
+	github.com/raft/raft v0.0.0-20270103173729-990cd42e4bee
 	github.com/stretchr/testify v1.12.1
 )
 
