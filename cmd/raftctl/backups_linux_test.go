@@ -25,73 +25,7 @@ func backupSite(t *testing.T) *site {
 	s := newSite(t)
 	t.Chdir(s.dir)
 	save(t, "token", token)
-	s.install("date", "echo $HOUR")
-	s.run(`mkdir bin; cp "$BUILT/raftctl" bin`)
 	return s
-}
-
-// runAt runs a script whose raftctl asks this URL.
-func (s *site) runAt(url, script string) {
-	s.t.Helper()
-	s.run("export RAFTCTL_TOKEN_FILE=token RAFTCTL_URL=" + url + "; echo $RAFTCTL_URL >urls\n" + script)
-}
-
-// The operator never stops the timer. Its next run is in the same hour, so it would overwrite the last backup at once.
-func TestHourlyBackupsKeepTheLastOneFromBefore(t *testing.T) {
-	for name, event := range map[string]func(*testing.T, *site, *node) *node{
-		"restore": func(t *testing.T, s *site, n *node) *node {
-			s.runAt(n.url, pasted(guideBlock(t, "kept="))+pasted(guideBlock(t, "kept=")))
-			return n
-		},
-		"new cluster": func(t *testing.T, _ *site, n *node) *node {
-			require.NoError(t, n.Close())
-			require.NoError(t, os.Rename("d1", "lost"))
-			return startAlone(t, 1, false)
-		},
-		"recovery": func(t *testing.T, _ *site, n *node) *node {
-			require.NoError(t, n.Close())
-			user{t: t}.expect(0, "recover --yes d1")
-			return startAlone(t, 1, true)
-		},
-		"disk image": func(t *testing.T, s *site, n *node) *node {
-			require.NoError(t, n.Close())
-			s.run("mv d1 lost; mv image d1")
-			return startAlone(t, 1, true)
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := backupSite(t)
-			n := startTimer(t, s)
-			s.runAt(n.url, "raftctl backup monday.backup; cp -a d1 image")
-			for range 10 {
-				n.add(t, 1)
-			}
-			s.runAt(n.url, "HOUR=07 hourly; cp hourly/*/hour-07.backup good")
-			n = event(t, s, n)
-			n.add(t, 0)
-			s.runAt(n.url, `HOUR=07 hourly; HOUR=07 hourly
-				find . -name '*.backup' -exec cmp -s good {} ';' -print | grep .`)
-		})
-	}
-}
-
-func startTimer(t *testing.T, s *site) *node {
-	s.run("HOSTS=unused\n" + pasted(guideBlock(t, "cat > backup.service")) + "raftctl certs issue unused")
-	n := startAlone(t, 1, false)
-	n.add(t, 0)
-	return n
-}
-
-func TestHourlyBackupsAreBounded(t *testing.T) {
-	s := backupSite(t)
-	n := startTimer(t, s)
-	for day := range 3 {
-		s.runAt(n.url, "HOUR=07 hourly; HOUR=08 hourly")
-		n.add(t, day)
-		require.NoError(t, n.Close())
-		n = startAlone(t, 1, true)
-	}
-	s.run(`[ $(find . -name '*.backup' | wc -l) = 2 ]`)
 }
 
 func TestBackupThatFailsMidwayKeepsTheLastOne(t *testing.T) {
@@ -167,8 +101,8 @@ func TestRepairOfDivergedMemberSurvivesTheFix(t *testing.T) {
 	u.expect(cli.ExitCritical, "verify")
 	u.expect(cli.ExitCritical, "status") // the upgrade loop would stop here
 
-	block := strings.NewReplacer("https://10.0.0.1:8000/raft/", urls[0], "https://10.0.0.2:8000/raft/", urls[1]).Replace(guideBlock(t, "repair="))
-	s.runAt(strings.Join(urls, ","), pasted(block))
+	block := strings.NewReplacer("10.0.0.1", urls[0], "10.0.0.2", urls[1]).Replace(guideBlock(t, "correct="))
+	s.run("urls() { echo $1; }; export RAFTCTL_TOKEN_FILE=token RAFTCTL_URL=" + strings.Join(urls, ",") + "\n" + pasted(block))
 	for i := range members {
 		u.expect(0, "ok-to-stop --wait 50s --url "+urls[i])
 		require.NoError(t, members[i].Close())

@@ -18,7 +18,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/ci"
+	"github.com/raft/raft/internal/testing/released"
 	"github.com/raft/raft/internal/testing/tier"
+	"github.com/raft/raft/internal/testing/tty"
 )
 
 // pages is absolute, because some tests change their directory.
@@ -27,8 +29,9 @@ var pages = must(filepath.Abs("../../docs/operate"))
 // standIns take the place of programs that the guide needs. A machine is a directory below $MACHINES,
 // which is also its home. A file in its place is a dead server.
 var standIns = map[string]string{
-	"go":       `[ "$1" = install ] && shift && mkdir -p "$GOBIN" && for p; do cp "$BUILT/$(basename "$p" @main)" "$GOBIN"; done`,
-	"ssh":      `[ "$1" != -t ] || shift; export HOME=$MACHINES/$1; [ -d "$HOME" ] || mkdir "$HOME" && cd && exec sh -c "$2"`,
+	"go": `[ "$1" = install ] && shift && mkdir -p "$GOBIN" && for p; do cp "$BUILT/$(basename "$p" @main)" "$GOBIN"; done`,
+	"ssh": `[ "$1" != -t ] || shift; export HOME=$MACHINES/$1; unset RAFTCTL_URL RAFTCTL_CA RAFTCTL_TOKEN_FILE
+[ -d "$HOME" ] || mkdir "$HOME" && cd && exec sh -c "$2"`,
 	"scp":      `for to; do :; done; while [ $# -gt 1 ]; do cp "$1" "$MACHINES/${to%%:*}/${to#*:}/" || exit; shift; done`,
 	"loginctl": `[ "$*" = enable-linger ]`,
 	// This one starts the program as the unit says.
@@ -38,54 +41,71 @@ case $* in *backup.*) exit;; esac
 case $2 in enable) exec cp "$3" "$HOME/unit";; esac
 case $2 in stop|restart) [ ! -e "$HOME/pid" ] || kill "$(cat "$HOME/pid")"; while [ -e "$HOME/pid" ]; do sleep 0.02; done;; esac
 case $2 in start|restart)
+	[ ! -e "$HOME/pid" ] || exit 0
 	set -a; . "$(setting EnvironmentFile)"; cd "$(setting WorkingDirectory)"
-	(eval "exec $(setting ExecStart)" & echo $! >"$HOME/pid"; wait; rm "$HOME/pid") >>"$HOME/log" 2>&1 &
+	(eval "exec $(setting ExecStart)" & echo $! >"$HOME/pid"; wait; rm "$HOME/pid") >>"$HOME/log" 2>&1 </dev/null &
 	until [ -s "$HOME/pid" ]; do sleep 0.02; done;;
 esac`,
 }
 
 const guideFunctions = `
 # visits adds to the counter on a machine, and checks the result.
-visits() { [ "$(curl -fsS -m 20 --cacert certs/ca.crt -X POST "https://$1:8000/visits?by=$2")" = "$3" ]; }
+visits() { [ "$(curl -fsS -m 20 --cacert certs/ca.crt -X POST "https://$1:$HTTP_PORT/visits?by=$2")" = "$3" ]; }
 crash() { kill -9 "$(cat "$MACHINES/$1/pid")"; while [ -e "$MACHINES/$1/pid" ]; do sleep 0.02; done; }
 lose() { crash $1; rm -r "$MACHINES/$1/counters"; }
+# die makes a server unreachable, and boot brings it back with its disk.
+die() { [ ! -e "$MACHINES/$1/pid" ] || crash $1; mv "$MACHINES/$1" "$MACHINES/dead-$1"; touch "$MACHINES/$1"; }
+boot() { rm "$MACHINES/$1"; mv "$MACHINES/dead-$1" "$MACHINES/$1"; [ ! -e "$MACHINES/$1/counters" ] || unit $1 start; }
+# hosts edits the saved lines.
+hosts() { sed -i "s/^HOSTS=.*/HOSTS='$*'/" cluster.sh; }
 # hourly runs the service of the timer.
-hourly() { (unset RAFTCTL_URL; export $(sed -n 's/^Environment=//p' backup.service); eval "$(sed -n 's/^ExecStart=//p' backup.service)"); }
+hourly() { (unset RAFTCTL_URL RAFTCTL_CA RAFTCTL_TOKEN_FILE; eval "$(sed -n 's/^ExecStart=//p' backup.service)"); }
 # refused pastes a block of the guide, with short waits, and checks that it fails.
-refused() { if eval "$(sed 's/--wait 10m/--wait 1ms/' "$BUILT/blocks/$1")"; then false; fi; }
+refused() { if (export IMPATIENT=1; break() { exit 1; }; . "$BUILT/blocks/$1"); then false; fi; }
 voters() { raftctl status --wait 1m; [ "$(raftctl members | grep -cE ' (leader|follower) +up ')" = "$1" ]; }
 `
 
+// The blocks with the same first line are told apart by their second.
+const (
+	stopBlock    = "host=10.0.0.1\nraftctl ok-to-stop"
+	logBlock     = "host=10.0.0.1\nssh"
+	replaceBlock = "host=10.0.0.2\nset_aside"
+	rejectBlock  = "host=10.0.0.2\nraftctl ok-to-replace"
+	recoverBlock = "survivor=10.0.0.1\n. "
+	rejoinBlock  = "survivor=10.0.0.1\nfor"
+)
+
 // guideSteps has, for each block of the guide, how it begins, and what happens or must hold after it.
 var guideSteps = []struct{ begins, then string }{
-	{"HOSTS=", ""},
+	{"HOSTS=", `cp "$BUILT/blocks/HOSTS=" cluster.sh`},
 	{"go install", `visits 10.0.0.3 1 3; voters 3; [ -z "$(find "$MACHINES" -name ca.key)" ]`},
-	{"raftctl ok-to-stop", "ssh 10.0.0.1 'systemctl --user restart counters'; raftctl status --url https://10.0.0.1:8000/raft/ --wait 1m"},
+	{stopBlock, `[ ! -e "$MACHINES/10.0.0.1/pid" ]; unit 10.0.0.1 start; await 10.0.0.1`},
 	{"raftctl verify", ""},
 	{"raftctl status", ""},
 	{"raftctl backup", "visits 10.0.0.2 10 13"},
-	{"cat > backup.service", `hourly; raftctl backup --check hourly/*/hour-[0-2][0-9].backup`},
-	{"kept=", "visits 10.0.0.1 1 4"},
-	{"repair=", "visits 10.0.0.1 0 4"},
-	{"url=", `visits 10.0.0.1 0 4; [ -L "$MACHINES/10.0.0.1/counters/data/log" ]; raftctl members --json >before`},
-	{"ssh 10.0.0.2", `voters 3; visits 10.0.0.2 1 5; [ "$(raftctl members --json | cat - before | grep '"id"' | sort -u | wc -l)" = 4 ]
-		lose 10.0.0.3; refused "ssh 10.0.0.2"; until visits 10.0.0.2 0 5; do sleep 0.1; done`},
-	{"raftctl members remove", `voters 3; visits 10.0.0.4 1 6; grep 10.0.0.4 urls; cat "$MACHINES"/*/pid >before`},
+	{"cat > backup.service", `hourly; raftctl backup --check hourly/*.backup`},
+	{"raftctl restore", `visits 10.0.0.1 1 4; grep '"visits":13' before-restore-*.backup`},
+	{"correct=", "visits 10.0.0.1 0 4"},
+	{logBlock, `visits 10.0.0.1 0 4; [ -L "$MACHINES/10.0.0.1/counters/data/log" ]; raftctl members --json >before`},
+	{rejectBlock, "voters 3"},
+	{replaceBlock, `voters 3; visits 10.0.0.2 1 5; [ "$(raftctl members --json | cat - before | grep '"id"' | sort -u | wc -l)" = 4 ]
+		lose 10.0.0.3; cp "$MACHINES/10.0.0.2/pid" before; refused ` + quote(replaceBlock) + `; cmp before "$MACHINES/10.0.0.2/pid"
+		visits 10.0.0.2 0 5; hosts 10.0.0.1 10.0.0.2 10.0.0.4`},
+	{"old=", `voters 3; visits 10.0.0.4 1 6; cat "$MACHINES"/*/pid >before`},
 	{"for host in $HOSTS", `voters 3; visits 10.0.0.1 1 7; cat "$MACHINES"/*/pid >pids; [ "$(sort -u before pids | wc -l)" = 6 ]`},
 	{"spread()", `cmp certs/members/tls.crt "$MACHINES/10.0.0.4/counters/tls/tls.crt"; cp certs/ca.crt former.crt`},
 	{"raftctl certs rotate", "raftctl status --ca former.crt --wait 1m"},
 	{"raftctl certs renew", `cat "$MACHINES"/*/pid | cmp - pids
 		if raftctl status --ca former.crt; then false; fi
-		deploy 10.0.0.2; raftctl status --url https://10.0.0.2:8000/raft/ --wait 1m
-		visits 10.0.0.1 1 8; lose 10.0.0.2; lose 10.0.0.4
-		until raftctl status --wait 1ms | grep ^critical; do sleep 0.1; done`},
-	{"ssh 10.0.0.1", `cp -a hourly lost; mv "$MACHINES/10.0.0.2" "$MACHINES/dead"; touch "$MACHINES/10.0.0.2"
-		refused "for host in 10.0.0.2"; rm "$MACHINES/10.0.0.2"
-		until raftctl members | grep '^10.0.0.4:7000 .* follower  *up '; do sleep 0.1; done
-		visits 10.0.0.4 1 9; cp "$MACHINES/10.0.0.4/pid" before`},
-	{"for host in 10.0.0.2", `voters 3; cmp before "$MACHINES/10.0.0.4/pid"; hourly; diff -r lost/* hourly/$(ls lost)
-		refused "ssh 10.0.0.1"; ssh 10.0.0.1 'systemctl --user start counters'
-		voters 3; visits 10.0.0.4 1 10; raftctl verify`},
+		deploy 10.0.0.2; await 10.0.0.2
+		visits 10.0.0.1 1 8; die 10.0.0.2; lose 10.0.0.4
+		refused ` + quote(rejoinBlock) + `; [ ! -e "$MACHINES/10.0.0.4/pid" ]
+		refused ` + quote(recoverBlock) + `; unit 10.0.0.1 stop`},
+	{recoverBlock, `cp -a hourly lost; refused ` + quote(rejoinBlock) + `
+		until raftctl members | grep "^10.0.0.4:$PORT .* follower  *up "; do sleep 0.1; done
+		visits 10.0.0.4 1 9; cp "$MACHINES/10.0.0.4/pid" before; boot 10.0.0.2; unit 10.0.0.2 stop`},
+	{rejoinBlock, `voters 3; cmp before "$MACHINES/10.0.0.4/pid"; hourly; cmp lost/* hourly/$(ls lost)
+		refused ` + quote(recoverBlock) + `; voters 3; visits 10.0.0.4 1 10; raftctl verify`},
 }
 
 // guideBlocks returns the shell blocks of the pages for operators.
@@ -126,54 +146,63 @@ func pasted(block string) string {
 	return "set +e\n" + block + "status=$?; set -e; [ $status = 0 ]\n"
 }
 
-// guideScript joins all blocks, in the order of guideSteps. It also saves them in $BUILT/blocks.
-func (s *site) guideScript() (script string) {
+// guideScript joins all blocks, in the order of guideSteps.
+func guideScript(t *testing.T) (script string) {
 	blocks := guideBlocks()
-	require.NoError(s.t, os.Mkdir(filepath.Join(s.built, "blocks"), 0o700))
 	for _, step := range guideSteps {
-		i := findBlock(s.t, blocks, step.begins)
-		save(s.t, filepath.Join(s.built, "blocks", s.localize(step.begins)), s.localize(blocks[i]))
+		i := findBlock(t, blocks, step.begins)
 		script += pasted(blocks[i]) + step.then + "\n"
 		blocks = slices.Delete(blocks, i, i+1)
 	}
-	require.Empty(s.t, blocks, "these blocks need an element in guideSteps")
+	require.Empty(t, blocks, "these blocks need an element in guideSteps")
 	return script
+}
+
+// guideSite has the example program, and the guide's blocks in $BUILT/blocks. The example is built from the tree at root.
+func guideSite(t *testing.T, root string) *site {
+	if _, err := exec.LookPath("curl"); err != nil {
+		ci.Missing(t, err)
+	}
+	s := newSite(t)
+	s.build(root, "./examples/counters", "counters")
+	require.NoError(t, os.Mkdir(filepath.Join(s.built, "blocks"), 0o700))
+	for _, step := range guideSteps {
+		save(t, filepath.Join(s.built, "blocks", s.localize(step.begins)), s.localize(guideBlock(t, step.begins)))
+	}
+	return s
 }
 
 // The test runs all commands of the guide in one shell, with real members at loopback addresses.
 func TestGuide(t *testing.T) {
 	tier.Long(t)
-	if _, err := exec.LookPath("curl"); err != nil {
-		ci.Missing(t, err)
-	}
-	s := newSite(t)
-	s.build("../..", "./examples/counters", "counters")
-	s.run(s.guideScript())
+	t.Run("present members", func(t *testing.T) { guideSite(t, "../..").run(guideScript(t)) })
+	t.Run("members of the last release", func(t *testing.T) {
+		guideSite(t, released.Source(t, released.Last().Commit)).run(guideScript(t))
+	})
 }
 
-// The recovered cluster runs on the servers 1, 4 and 5, and the operator keeps the former one.
+// The servers 2 and 3 come back with their disks after a recovery. Only the operator can choose between the clusters.
 func TestGuideForTwoClusters(t *testing.T) {
 	tier.Long(t)
-	if _, err := exec.LookPath("curl"); err != nil {
-		ci.Missing(t, err)
-	}
-	s := newSite(t)
-	s.build("../..", "./examples/counters", "counters")
+	s := guideSite(t, "../..")
 	block := func(begins string, oldNew ...string) string {
 		return pasted(strings.NewReplacer(oldNew...).Replace(guideBlock(t, begins)))
 	}
-	hosts := func(list string) string { return block("HOSTS=", "10.0.0.1 10.0.0.2 10.0.0.3", list) }
-	s.run(block("HOSTS=") + block("go install") +
-		"crash 10.0.0.2; crash 10.0.0.3; raftctl certs issue 10.0.0.4 10.0.0.5\n" +
-		hosts("10.0.0.1 10.0.0.4 10.0.0.5") + block("ssh 10.0.0.1") + block("for host in 10.0.0.2", "10.0.0.2", "10.0.0.5") +
-		`visits 10.0.0.4 100 102
-		for host in 10.0.0.2 10.0.0.3; do ssh $host 'systemctl --user start counters'; done
-		until raftctl status --url https://10.0.0.2:8000/raft/ | grep 'Two clusters exist'; do sleep 0.1; done
+	s.run(`cp "$BUILT/blocks/HOSTS=" cluster.sh; . ./cluster.sh
+		` + block("go install") + `visits 10.0.0.1 0 2; die 10.0.0.2; die 10.0.0.3; unit 10.0.0.1 stop
+		hosts 10.0.0.1 10.0.0.4 10.0.0.5
+		` + block(recoverBlock) + block(rejoinBlock) + `visits 10.0.0.4 100 102
+		boot 10.0.0.2; boot 10.0.0.3
+		until raftctl status --url $(urls 10.0.0.1) | grep 'Two clusters exist'; do sleep 0.1; done
 		visits 10.0.0.2 1 3
-		for host in $HOSTS; do ssh $host 'systemctl --user stop counters'; done
-		` + hosts("10.0.0.1 10.0.0.2 10.0.0.3 10.0.0.4 10.0.0.5") + "raftctl members remove 10.0.0.1:7000\n" +
-		block("for host in 10.0.0.2", "in 10.0.0.2", "in 10.0.0.1 10.0.0.5", "10.0.0.1", "10.0.0.2", "10.0.0.2", "10.0.0.5") +
-		"visits 10.0.0.1 0 3; visits 10.0.0.4 0 3; visits 10.0.0.5 0 3")
+
+		hosts 10.0.0.1 10.0.0.2 10.0.0.3 10.0.0.4 10.0.0.5; . ./cluster.sh
+		refused ` + quote(rejoinBlock) + `; refused ` + quote(replaceBlock) + `
+		[ -z "$(find "$MACHINES" -name '*.aside-*')" ]; visits 10.0.0.2 0 3; visits 10.0.0.4 0 102
+
+		for host in 10.0.0.1 10.0.0.4 10.0.0.5; do unit $host stop; done
+		raftctl members remove 10.0.0.1:$PORT
+		` + block(rejoinBlock, "10.0.0.1", "10.0.0.2") + "voters 5; visits 10.0.0.1 0 3; visits 10.0.0.4 0 3; visits 10.0.0.5 0 3")
 }
 
 // site stands in for the operator's computer and the servers of the guide.
@@ -191,8 +220,8 @@ func newSite(t *testing.T) *site {
 	for name, text := range standIns {
 		s.install(name, text)
 	}
-	// There is no terminal to confirm on, and a busy machine may cause a warning that passes.
-	s.install("raftctl", fmt.Sprintf(`case $* in restore*|recover*) set -- "$@" --yes;; status) set -- status --wait 1m;; esac
+	// A busy machine may cause a warning that passes. A later --wait overrides an earlier one.
+	s.install("raftctl", fmt.Sprintf(`case $* in status) set -- status --wait 1m;; *--wait*) [ -z "$IMPATIENT" ] || set -- "$@" --wait 1ms;; esac
 %s=1 exec '%s' "$@"`, asProgram, must(os.Executable())))
 	t.Cleanup(s.close)
 	return s
@@ -222,9 +251,12 @@ func (s *site) build(root, pkg, name string) {
 	require.NoError(s.t, err, string(out))
 }
 
-// localize replaces the addresses and the mount point of the guide.
+// The tests use other ports than the guide, so that no block can rely on those.
+const httpPort = "8100"
+
+// localize replaces the addresses, the ports and the mount point of the guide.
 func (s *site) localize(script string) string {
-	return strings.NewReplacer("10.0.0.", s.subnet, "/mnt/log", s.machines).Replace(script)
+	return strings.NewReplacer("10.0.0.", s.subnet, "PORT=7000", "PORT=7100", "PORT=8000", "PORT="+httpPort, "/mnt/log", s.machines).Replace(script)
 }
 
 // run runs a script in a new shell. The members that it starts outlast it.
@@ -236,6 +268,7 @@ func (s *site) run(script string) {
 	defer output.Close()
 	shell := exec.CommandContext(ctx, "bash", "-c", "set -ex"+guideFunctions+s.localize(script))
 	shell.Dir, shell.Stdout, shell.Stderr, shell.SysProcAttr = s.dir, output, output, &syscall.SysProcAttr{Setpgid: true}
+	shell.Stdin = tty.Typing(s.t, strings.Repeat("yes\n", 10))
 	shell.Env = []string{"PATH=" + s.built + ":" + os.Getenv("PATH"), "BUILT=" + s.built, "MACHINES=" + s.machines, "GORACE=atexit_sleep_ms=0"}
 	shell.Cancel = func() error { return syscall.Kill(-shell.Process.Pid, syscall.SIGKILL) }
 	err := shell.Run()

@@ -109,7 +109,10 @@ func TestRecoverChoosesNoHistory(t *testing.T) {
 				require.NotContains(t, u.expect(0, "inspect "+paths, "two histories exist"), "best")
 			}
 			u.expect(cli.ExitFailed, "recover --yes d2.json d3")
-			require.NotContains(t, u.expect(0, "recover --yes d3", "are lost, even if"), "detecting data loss")
+			// A backup of the others has this cluster's id, and a higher index.
+			out := u.expect(0, "recover --yes d3", "are lost, even if", "backup.* may be of the (other history|rejected one)")
+			require.NotContains(t, out, "detecting data loss")
+			require.NotContains(t, out, "restore it")
 			require.Equal(t, 3, startAlone(t, 3, true).add(t, 0))
 		})
 	}

@@ -26,7 +26,7 @@ type Recovery struct{ ID, Kept, Committed uint64 }
 // Recover implements replica.Recover.
 func Recover(dir string) (r *Recovery, err error) {
 	err = withLog(dir, func(me *Identity, log *raftlog.Log) (err error) {
-		if slices.ContainsFunc(log.Groups(), func(id uint64) bool { return id != 0 && !IsPage(id) }) {
+		if hasGroupsOfHost(log) {
 			// Other groups may need the connections that Recover would refuse.
 			return fmt.Errorf("%w: %s is the data directory of a multi-group Host: use RecoverGroups", engine.ErrConfig, dir)
 		}
@@ -34,6 +34,11 @@ func Recover(dir string) (r *Recovery, err error) {
 		return err
 	})
 	return r, engine.ExplainLoss("member", err)
+}
+
+// hasGroupsOfHost reports whether a log has other groups than that of a single member.
+func hasGroupsOfHost(log *raftlog.Log) bool {
+	return slices.ContainsFunc(log.Groups(), func(id uint64) bool { return id != 0 && !IsPage(id) })
 }
 
 // RecoverGroups implements replica.RecoverGroups.

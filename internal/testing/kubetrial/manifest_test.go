@@ -67,6 +67,8 @@ func TestManifestSettings(t *testing.T) {
 		{"Pod Security", containerPath + "securityContext.capabilities.drop", "[ALL]"},
 		{"evictions", "PodDisruptionBudget.spec.maxUnavailable", "1"},
 		{"evictions", "PodDisruptionBudget.spec.selector.matchLabels", labels},
+		{"a recovery", "StatefulSet.metadata.labels", labels},
+		{"a frozen process", containerPath + "livenessProbe.terminationGracePeriodSeconds", "30"},
 		{"updates", containerPath + "readinessProbe.httpGet.path", "/raft/ready"},
 		{"waiting for a majority", containerPath + "startupProbe.httpGet.path", "/raft/health"},
 		{"waiting for a majority", containerPath + "livenessProbe.httpGet.path", "/raft/health"},

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -34,9 +35,9 @@ type pod struct {
 }
 
 type container struct {
-	Image string
-	Args  []string
-	Env   []struct {
+	Image         string
+	Command, Args []string
+	Env           []struct {
 		Name, Value string
 		ValueFrom   struct{ FieldRef struct{ FieldPath string } }
 	}
@@ -132,8 +133,11 @@ func (w *worker) command() *exec.Cmd {
 	script += fmt.Sprintf(`PATH=$PATH:/bin exec chroot --userspec=%d:%d $root "$@"`, user.RunAsUser, user.FSGroup)
 	write(w.dir()+"enter", script)
 	write(w.dir()+"exec", fmt.Sprintf(`exec nsenter --net=/run/netns/pod%d unshare --mount sh %senter "$@"`, w.number, w.dir()))
-	cmd := exec.Command("sh", w.dir()+"exec", "locks")
-	for _, arg := range c.Args {
+	if c.Command == nil {
+		c.Command = []string{"locks"}
+	}
+	cmd := exec.Command("sh", w.dir()+"exec")
+	for _, arg := range slices.Concat(c.Command, c.Args) {
 		cmd.Args = append(cmd.Args, expand(arg))
 	}
 	return cmd
@@ -159,7 +163,7 @@ func (w *worker) runContainer() {
 		w.probe(alive)
 		w.report("Running", c.ReadinessProbe.passing)
 		deleted := !w.deadline().IsZero()
-		if !stopping && (deleted || alive.failures >= alive.FailureThreshold) {
+		if !stopping && (deleted || !alive.passing && alive.failures >= alive.FailureThreshold) {
 			stopping = true
 			go func() {
 				began := time.Now()
@@ -194,6 +198,9 @@ func (w *worker) probe(p *probe) {
 
 func (w *worker) get(ctx context.Context, p *probe) error {
 	port := p.HTTPGet.Port
+	if port == nil {
+		return nil // the container has no such probe
+	}
 	for _, named := range w.Spec.Containers[0].Ports {
 		if port == named.Name {
 			port = named.ContainerPort

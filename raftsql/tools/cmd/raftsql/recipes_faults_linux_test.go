@@ -19,7 +19,7 @@ import (
 // failing makes the commands fail that begin with a shell pattern.
 func failing(pattern string) string {
 	script := `fault() { case "$*" in ` + pattern + `*) echo planted failure >&2; return 1;; esac; command "$@"; }` + "\n"
-	for _, program := range []string{"mktemp", "cp", "sqlite3", "raftctl", "raftsql"} {
+	for _, program := range []string{"mktemp", "sqlite3", "raftctl", "raftsql"} {
 		script += fmt.Sprintf(`%s() { fault %[1]s "$@"; }`+"\n", program)
 	}
 	return script
@@ -72,11 +72,12 @@ func TestRecipesUndoSurvivesFailures(t *testing.T) {
 		faults     []string
 		later      string // is left of a write after the mistake
 	}{
-		{"all writes", undo[2], []string{"raftctl*backup"}, ""},
-		{"by a restore", keep[0], []string{"mktemp*merge", "raftctl*backup", "cp", "sqlite3"}, ",later"},
+		{"all writes", undo[2], nil, ""},
+		{"by a restore", keep[0], []string{"mktemp*merge", "raftctl*backup", "sqlite3"}, ",later"},
 		{"by the shell", keep[1], []string{"sqlite3"}, ",later"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
 			store := t.TempDir()
 			t.Setenv("STORE", store)
 			query, _, servers := startProcesses(t, "RAFTCTL_URL", store)
@@ -98,7 +99,7 @@ func TestRecipesUndoSurvivesFailures(t *testing.T) {
 			}
 			_, _ = tryPaste(t, tt.last) // a second run may be refused
 			require.Equal(t, "second"+tt.later, query(allMails))
-			saved := paste(t, `find "$UNDO" -name 'present*.db' -exec sqlite3 {} "`+allMails+`" \;`)
+			saved := paste(t, `find . -name 'before-restore-*' -exec sqlite3 {} "`+allMails+`" \;`)
 			require.Equal(t, strings.Contains(tt.last, "raftctl restore"), slices.Contains(strings.Fields(saved), "later"), "the state before the restore is kept")
 		})
 	}
@@ -124,7 +125,7 @@ func TestRecipesRebuildSurvivesFailures(t *testing.T) {
 		paste(t, rebuild[0])
 		query, stop, _ = startProcesses(t, "RAFTCTL_URL", store)
 		paste(t, "raftctl status --wait 1m")
-		requireHarmless(t, func() string { return query(allMails) }, rebuild[1:], "raftctl*status", "raftctl*backup")
+		requireHarmless(t, func() string { return query(allMails) }, rebuild[1:], "raftctl*status")
 		paste(t, rebuild[1])
 		require.Equal(t, want, query(allMails))
 	}
@@ -160,7 +161,7 @@ func TestRecipesImportSurvivesFailures(t *testing.T) {
 
 	paste(t, `sqlite3 old.db ".dbconfig no_ckpt_on_close on" "INSERT INTO mails (body) VALUES ('late')" && test -s old.db-wal`)
 	query("UPDATE mails SET body = 'trial' RETURNING 1")
-	requireHarmless(t, func() string { return query(allMails) }, steps, "mktemp", "raftctl*backup", "sqlite3")
+	requireHarmless(t, func() string { return query(allMails) }, steps, "mktemp", "sqlite3")
 	require.NoError(t, servers[0].Kill())
 	paste(t, steps[0])
 	require.Equal(t, "old,late", query(allMails))

@@ -18,6 +18,7 @@ import (
 
 	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/internal/testing/tier"
+	"github.com/raft/raft/internal/testing/tty"
 	"github.com/raft/raft/raftsql/tools/internal/s3test"
 )
 
@@ -149,7 +150,7 @@ func recipe(t *testing.T, page, heading string, count int) (steps []string) {
 	_, section, _ := strings.Cut(manual(t, page), "# "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1) {
-		steps = append(steps, strings.ReplaceAll(m[1], " restore ", " restore --yes ")) // a person types that
+		steps = append(steps, m[1])
 	}
 	require.Len(t, steps, count)
 	return steps
@@ -166,7 +167,9 @@ func tryPaste(t *testing.T, script string) (string, error) {
 		names = append(names, m[1])
 		save += fmt.Sprintf(`; printf %%s "$%s" >"$0/%[1]s"`, m[1])
 	}
-	output, err := exec.CommandContext(t.Context(), "sh", "-c", "trap '"+save+"' EXIT\n"+script, dir).CombinedOutput()
+	shell := exec.CommandContext(t.Context(), "sh", "-c", "trap '"+save+"' EXIT\n"+script, dir)
+	shell.Stdin = tty.Typing(t, "yes\nno\n") // confirms a restore, unless the present state cannot be saved
+	output, err := shell.CombinedOutput()
 	t.Logf("%s\n%s", script, output)
 	for _, name := range names {
 		value, err := os.ReadFile(filepath.Join(dir, name))

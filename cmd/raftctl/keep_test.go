@@ -1,0 +1,138 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/cli"
+	"github.com/raft/raft/replica/admin"
+)
+
+func kept() []string { return must(filepath.Glob("hourly/*")) }
+
+func TestKeepDeletesOnlyItsOwnFiles(t *testing.T) {
+	n, u := startCluster(t, 1)
+	for range 3 {
+		n[1].add(t, 1)
+		u.expect(0, "backup --keep 3 hourly/", n[1].Status().Cluster)
+	}
+	first := kept()
+	save(t, first[0], "edited")
+	require.NoError(t, os.Rename(first[1], first[1]+".good"))
+	u.expect(0, "backup hourly/by-hand.backup")
+	save(t, "hourly/"+n[1].Status().Cluster+"-000001.77.partial", "a killed run")
+
+	u.expect(0, "backup --keep 1 hourly", "edited or is corrupt", "deleted .*-000003-", "deleted .*partial")
+	newest := only(t, "hourly/*-000004-*")
+	require.ElementsMatch(t, []string{first[0], first[1] + ".good", "hourly" + string(filepath.Separator) + "by-hand.backup", newest}, kept())
+	u.expect(0, "backup --check "+newest)
+}
+
+// The timer goes on after each event, and must not delete the last backups from before it.
+func TestKeepSparesTheBackupsFromBefore(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		event  func(*testing.T)
+		spared bool
+	}{
+		{"a restart", func(*testing.T) {}, false},
+		{"a new cluster", func(t *testing.T) { require.NoError(t, os.Rename("d1", "lost")) }, true},
+		{"a recovery", func(t *testing.T) { user{t: t}.expect(0, "recover --yes d1") }, true},
+		{"a disk image", func(t *testing.T) {
+			require.NoError(t, os.Rename("d1", "lost"))
+			require.NoError(t, os.Rename("image", "d1"))
+		}, true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			nodes, _ := startCluster(t, 1)
+			require.NoError(t, nodes[1].Close())
+			require.NoError(t, os.CopyFS("image", os.DirFS("d1")))
+			runFor := func(hours int) {
+				_, err := os.Stat("d1")
+				n := startAlone(t, 1, err == nil)
+				for range hours {
+					for range 5 {
+						n.add(t, 1)
+					}
+					user{t: t}.expect(0, "backup --keep 2 hourly --token "+token+" --url "+n.url)
+				}
+				require.NoError(t, n.Close())
+			}
+			runFor(3)
+			before := kept()
+			require.Len(t, before, 2)
+			tt.event(t)
+			runFor(6)
+			if tt.spared {
+				require.Subset(t, kept(), before)
+				require.Len(t, kept(), 4)
+			} else {
+				require.NotContains(t, kept(), before[1])
+				require.Len(t, kept(), 2)
+			}
+		})
+	}
+}
+
+func TestKeepDeletesNothingWithoutAGoodBackup(t *testing.T) {
+	n, u := startCluster(t, 1)
+	whole := u.expect(0, "backup -")
+	cluster := n[1].Status().Cluster
+	member := func(cluster string, state admin.State, backup string) string {
+		return serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if strings.HasSuffix(r.URL.Path, "status") {
+				_ = json.NewEncoder(w).Encode(admin.Status{Level: admin.OK, Cluster: cluster, Members: []admin.Member{{State: state}}})
+			} else {
+				fmt.Fprint(w, backup)
+			}
+		}))
+	}
+	u.expect(0, "backup --keep 1 hourly")
+	good := kept()
+	for says, url := range map[string]string{
+		"corrupt":       member(cluster, admin.StateUp, whole[:len(whole)-1]),
+		"not a backup":  member(cluster, admin.StateUp, "<html>"),
+		"one cluster":   member(someCluster, admin.StateUp, whole),
+		"does not know": member("../"+cluster, admin.StateUp, whole),
+	} {
+		u.expect(cli.ExitFailed, "backup --keep 1 hourly --url "+url, says)
+		require.Equal(t, good, kept(), says)
+	}
+	u.expect(cli.ExitWarning, "backup --keep 1 hourly --url "+member(cluster, admin.StateDiverged, whole), "diverged")
+	require.FileExists(t, good[0])
+	u.expect(0, "backup --keep 1 hourly --url "+member(cluster, admin.StateUp, whole))
+	require.NoFileExists(t, good[0])
+
+	u.expect(cli.ExitFailed, "backup --keep 1 unmounted/hourly", "unmounted")
+	u.expect(cli.ExitUsage, "backup --keep 1 "+kept()[0], "not a directory")
+}
+
+func TestKeepRunsAtTheSameTime(t *testing.T) {
+	n, u := startCluster(t, 1)
+	for range 3 {
+		var runs sync.WaitGroup
+		for range 4 {
+			runs.Go(func() {
+				_, err := n[1].Do(t.Context(), 1)
+				assert.NoError(t, err)
+				u.run("backup --keep 1 hourly") // a run that two others overtake may fail
+			})
+		}
+		runs.Wait()
+		require.NotEmpty(t, kept())
+		for _, name := range kept() {
+			u.expect(0, "backup --check "+name)
+		}
+	}
+	u.expect(0, "backup --keep 1 hourly")
+	require.Len(t, kept(), 1)
+}
