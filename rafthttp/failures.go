@@ -27,7 +27,16 @@ type statusError struct {
 }
 
 func (e *statusError) Error() string {
-	return fmt.Sprintf("the peer's URL does not lead to a Raft member: the handshake response is %q: %.200q", e.status, e.body)
+	cause := "the peer's URL does not lead to a Raft member"
+	if e.isUnavailable() {
+		cause = "the peer is not available"
+	}
+	return fmt.Sprintf("%s: the handshake response is %q: %.200q", cause, e.status, e.body)
+}
+
+// isUnavailable reports whether the status is 502, 503 or 504. A proxy responds with those while its backend is down.
+func (e *statusError) isUnavailable() bool {
+	return e.code >= http.StatusBadGateway && e.code <= http.StatusGatewayTimeout
 }
 
 // maxCauses limits the memory of a causeSet.
@@ -143,8 +152,7 @@ func isDisconnect(err error) bool {
 // isWrongSetup reports whether a handshake has failed in a way that a peer which is down does not explain.
 func isWrongSetup(err error) bool {
 	if response, ok := errors.AsType[*statusError](err); ok {
-		// A proxy responds with 502, 503 or 504 while its backend is down.
-		return response.code < http.StatusBadGateway || response.code > http.StatusGatewayTimeout
+		return !response.isUnavailable()
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return true // even if it comes from Config.DialContext
