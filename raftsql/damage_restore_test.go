@@ -1,6 +1,7 @@
 package raftsql_test
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"testing"
@@ -23,10 +24,14 @@ const (
 )
 
 // spoilEach gives member i a bad block in the table ti, which it has not found yet. It returns a backup from before the
-// script. At full size, that is larger than what an unfit member accepts.
+// script. At full size, that is larger than what an unfit member usually accepts.
 func spoilEach(t *testing.T, script string) (*sqltest.Cluster, io.Reader) {
+	return spoilEachWithBackupOf(t, script, tier.Size(1000, 19*mib))
+}
+
+func spoilEachWithBackupOf(t *testing.T, script string, bytes int) (*sqltest.Cluster, io.Reader) {
 	c := sqltest.NewCluster(t, 3, raftsql.New(threeTables))
-	saved := edited(t, backup(t, c.DB(1)).Bytes(), fmt.Sprintf("INSERT INTO bulk VALUES (randomblob(%d))", tier.Size(1000, 19*mib)))
+	saved := edited(t, backup(t, c.DB(1)).Bytes(), fmt.Sprintf("INSERT INTO bulk VALUES (randomblob(%d))", bytes))
 	run(t, c.DB(1).SQL(), script)
 	time.Sleep(3 * time.Second) // each member now pauses its background check
 	for id := uint64(1); id <= 3; id++ {
@@ -94,4 +99,56 @@ func TestUnfitMajorityIsToldToRestoreInANewCluster(t *testing.T) {
 		}
 		require.ErrorIs(t, c.DB(2).Restore(within(t, 10*time.Second), saved), replica.ErrNoEffect)
 	})
+}
+
+// makeUnfit commits a write that these members cannot apply. At first, the given member leads.
+func makeUnfit(t *testing.T, c *sqltest.Cluster, leader uint64, ids ...uint64) {
+	require.NoError(t, c.DB(1).Member().Lead(soon(t), leader))
+	time.Sleep(30 * time.Second) // each member finds its bad block
+	script := "BEGIN; "
+	for _, id := range ids {
+		script += fmt.Sprintf("UPDATE t%d SET n = 7; ", id)
+	}
+	run(t, c.DB(1).SQL(), script+"COMMIT")
+	time.Sleep(10 * time.Second)
+	for _, id := range ids {
+		require.NotEmpty(t, c.DB(id).Member().Status().Unready)
+	}
+}
+
+var unfitCases = []struct {
+	name   string
+	leader uint64
+	unfit  []uint64
+}{
+	{"a follower", 1, []uint64{3}},
+	{"the leader", 3, []uint64{3}},
+	{"both followers", 1, []uint64{2, 3}},
+	{"the leader and a follower", 3, []uint64{2, 3}},
+}
+
+func TestRestoreRepairsUnfitMembers(t *testing.T) {
+	tier.Slow(t)
+	for _, tt := range unfitCases {
+		for size, bytes := range map[string]int{"small": 1000, "large": 17 * mib} {
+			t.Run(tt.name+", "+size, func(t *testing.T) {
+				if bytes > mib && tt.name != "both followers" {
+					tier.Long(t)
+				}
+				synctest.Test(t, func(t *testing.T) {
+					c, saved := spoilEachWithBackupOf(t, raiseThree, bytes)
+					makeUnfit(t, c, tt.leader, tt.unfit...)
+					ctx, cancel := context.WithCancel(t.Context()) // without a deadline, as in raftctl
+					defer time.AfterFunc(time.Minute, cancel).Stop()
+					require.NoError(t, c.DB(1).Restore(ctx, saved))
+					run(t, c.DB(1).SQL(), "INSERT INTO bulk VALUES (1)")
+					time.Sleep(30 * time.Second)
+					for id := uint64(1); id <= 3; id++ {
+						require.Equal(t, "15", query(t, c.DB(id).SQL(), sumOfThree))
+						require.Empty(t, c.DB(id).Member().Status().Warnings)
+					}
+				})
+			})
+		}
+	}
 }

@@ -36,6 +36,8 @@ type rotting struct {
 	// finder is the method that notices the damage. Restore ends that, unless it returns restoreErr.
 	finder     string
 	restoreErr error
+	// restoreTime is the duration of each Restore. It reads its input after half of that.
+	restoreTime atomic.Int64
 }
 
 func (r *rotting) do(method string, f func()) error {
@@ -80,6 +82,9 @@ func (r *rotting) Snapshot() (func(io.Writer) error, error) {
 }
 
 func (r *rotting) Restore(from io.Reader) (err error) {
+	half := time.Duration(r.restoreTime.Load()) / 2
+	time.Sleep(half)
+	defer time.Sleep(half)
 	r.with(func() {
 		r.restores++
 		if err = r.restoreErr; err == nil {

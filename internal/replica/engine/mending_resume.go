@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"slices"
-
 	"github.com/raft/raft"
 	"github.com/raft/raft/raftlog"
 )
@@ -20,12 +18,9 @@ type Resumption struct {
 const resumeTicks = 10 * ElectionTicks
 
 func (w *mendWork) mayResume(n *node, s *snapshots) bool {
-	mayGive := func(id uint64) bool {
-		return w.answers[id] == unasked || w.answers[id] == willing || w.answers[id] == undelivered
-	}
 	idle := w.donor == raft.None && s.fetching == nil && !s.saving
 	due := w.damage.Resumable && w.triedStoring && n.engine.now >= w.resumeAt
-	return idle && due && !slices.ContainsFunc(n.others(), mayGive)
+	return idle && due && !w.mayFindDonor(n)
 }
 
 func (w *mendWork) resume(n *node) {

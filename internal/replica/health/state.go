@@ -218,6 +218,12 @@ func (s *State) Signs(v *View, m *Member) Signs {
 	return signs | m.Host.FullSigns()
 }
 
+// IsNeeded reports whether this follower votes, and there is no majority without it and the followers that are out.
+func (s *State) IsNeeded(v *View, isOut func(Signs) bool) bool {
+	stores := func(m *Member) bool { return m.ID == v.Leader || m.ID != v.Self && !isOut(s.Signs(v, m)) }
+	return v.votes(v.Self) && v.margin(stores) < 0
+}
+
 // Busy reports whether a report is valid or due, so that the group needs ticks.
 func (s *State) Busy(now uint64) bool {
 	return s.MachineLags(now) || s.known().slower != 0 ||
