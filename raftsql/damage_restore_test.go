@@ -4,12 +4,15 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftsql"
 	"github.com/raft/raft/raftsql/sqltest"
@@ -151,4 +154,64 @@ func TestRestoreRepairsUnfitMembers(t *testing.T) {
 			})
 		}
 	}
+}
+
+// requireGivesUp makes calls without a deadline on an unfit member. Meanwhile, `each` runs once a second.
+func requireGivesUp(t *testing.T, db *raftsql.DB, saved io.Reader, each func()) {
+	for name, call := range map[string]func() error{
+		"Backup":  func() error { return db.Member().Backup(t.Context(), io.Discard) },
+		"Restore": func() error { return db.Restore(t.Context(), saved) },
+	} {
+		ended := make(chan error, 1)
+		go func() { ended <- call() }()
+		for range 15 {
+			each()
+			time.Sleep(time.Second)
+		}
+		require.NotEmpty(t, ended, "%s still waits", name)
+		err := <-ended
+		require.ErrorIs(t, err, context.DeadlineExceeded, name)
+		require.ErrorContains(t, err, "the state of this member is corrupt", name)
+	}
+}
+
+// The twins are TestBackupWaitsForTheRepair and, in package replica, TestUnlessStuckWaitsForASlowRepair and
+// TestOperatorCallsWaitForWhatPasses.
+func TestBackupAndRestoreGiveUpOnUnfitMember(t *testing.T) {
+	tier.Slow(t)
+	for _, tt := range unfitCases {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, saved := spoilEachWithBackupOf(t, raiseThree, 1000)
+				makeUnfit(t, c, tt.leader, tt.unfit...)
+				for _, bytes := range []int{1, 100_000} { // large entries that arrive are no progress either
+					requireGivesUp(t, c.DB(3), saved, func() { run(t, c.DB(1).SQL(), "INSERT INTO bulk VALUES (randomblob(?))", bytes) })
+				}
+				require.ErrorIs(t, c.DB(1).Member().Backup(t.Context(), io.Discard), raft.ErrDataLoss, "it has a bad block")
+			})
+		})
+	}
+	t.Run("all", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			c, saved := spoilEachWithBackupOf(t, raiseThree, 1000)
+			makeUnfit(t, c, 1, 2, 3)
+			require.NoError(t, c.Stop(1))
+			require.NoError(t, spoil("checkpoint", "Index", "Annex")(c.Dir(1)))
+			c.Start(1)
+			time.Sleep(2 * time.Minute)
+			for id := uint64(1); id <= 3; id++ {
+				require.NotEmpty(t, c.DB(id).Member().Status().Unready)
+				requireGivesUp(t, c.DB(id), saved, func() {})
+			}
+		})
+	})
+}
+
+func TestBackupWaitsForTheRepair(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newClusterToSpoil(t, 3, rightRow)
+		require.NoError(t, c.Stop(3))
+		require.NoError(t, os.RemoveAll(filepath.Join(c.Dir(3), "sqlite", "blocks-1")))
+		require.NoError(t, c.Start(3).Member().Backup(t.Context(), io.Discard))
+	})
 }

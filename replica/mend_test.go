@@ -3,6 +3,7 @@
 package replica_test
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -301,6 +302,17 @@ func TestMendWaitsAndSaysWhyIfAllAreDamaged(t *testing.T) {
 		}
 		c.restart(1, func() { c.machines[1].count = c.count; c.deleteMark(1) })
 		c.requireMended()
+	})
+}
+
+// The twin is in package raftsql: TestBackupAndRestoreGiveUpOnUnfitMember.
+func TestUnlessStuckWaitsForASlowRepair(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newRotCluster(t, 3)
+		c.machines[3].restoreTime.Store(int64(14 * time.Second))
+		c.report(3)
+		m := c.Member(3)
+		require.NoError(t, m.UnlessStuck(t.Context(), func(ctx context.Context) error { return m.Read(ctx, func(*rotting) {}) }))
 	})
 }
 
