@@ -14,6 +14,9 @@ import (
 	"unicode/utf8"
 )
 
+// TicketHeader is in the response with a backup. Its value permits a client to ask why that download has failed.
+const TicketHeader = "Raft-Ticket"
+
 // maxTokenBytes is about what proxies allow for a header.
 const maxTokenBytes = 8 << 10
 

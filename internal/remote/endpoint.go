@@ -50,7 +50,7 @@ func (e *Endpoint) Send(ctx context.Context, route string, parameters url.Values
 		return nil, fmt.Errorf("%w%s", errors.Unwrap(err), remedy(err)) // without the URL, which callers add
 	}
 	if response.StatusCode == http.StatusOK {
-		return response.Body, nil
+		return e.bodyOf(ctx, response), nil
 	}
 	defer response.Body.Close()
 	text, _ := io.ReadAll(io.LimitReader(response.Body, 1<<20)) // the status is the error

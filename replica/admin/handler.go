@@ -129,7 +129,7 @@ var routes = map[string]route{
 	"backup":     {http.MethodGet, managing, (*handler).getBackup},
 	"restore":    {http.MethodPost, managing, (*handler).postRestore},
 	"shell":      {http.MethodPost, managing, (*handler).postShell},
-	// These are for the page only: see tickets. A ticket is its own permission.
+	// These are for the page and for raftctl only: see tickets. A ticket is its own permission.
 	"ticket":   {http.MethodPost, managing, (*handler).postTicket},
 	"download": {http.MethodGet, probing, (*handler).getDownload},
 	"progress": {http.MethodGet, probing, (*handler).getProgress},
