@@ -131,7 +131,7 @@ func (r *refuser) loseData() {
 func TestReplayOfErrorsOfEachRelease(t *testing.T) {
 	present, err := record.Replay(bytes.NewReader(refusals(t)), nil)
 	require.NoError(t, err)
-	for _, release := range []string{"0.1", "0.3", "0.8", "0.9"} {
+	for _, release := range []string{"0.1", "0.3", "0.8", "0.9", "0.12"} {
 		t.Run(release, func(t *testing.T) {
 			file, err := os.ReadFile(filepath.Join("testdata", "former", "refusals-"+release+".raftrec"))
 			require.NoError(t, err)
@@ -139,5 +139,43 @@ func TestReplayOfErrorsOfEachRelease(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, present.Lives, res.Lives)
 		})
+	}
+}
+
+// failedRequests records Readys that report a failed transfer and a failed read.
+func failedRequests(t *testing.T) []byte {
+	return recordLeader(t, func(l *recordedLeader) {
+		require.NoError(t, l.node.TransferLeader(2))
+		require.NoError(t, l.node.TransferLeader(1))
+		handle(l.node, l.disk)
+		_, err := l.node.ReadIndex()
+		require.NoError(t, err)
+		require.NoError(t, l.node.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, To: 1, Term: 3}))
+		handle(l.node, l.disk)
+	})
+}
+
+// Release 0.12 has recorded failedRequests, with other texts of both errors.
+func TestReplayOfRewordedErrorsInReadys(t *testing.T) {
+	old, err := os.ReadFile(filepath.Join("testdata", "former", "requests-0.12.raftrec"))
+	require.NoError(t, err)
+	for _, file := range [][]byte{old, failedRequests(t)} {
+		var errs []error
+		_, err := record.Replay(bytes.NewReader(file), func(s record.Step) {
+			for _, transfer := range s.Ready.Transfers {
+				errs = append(errs, transfer.Err)
+			}
+			for _, read := range s.Ready.ReadStates {
+				errs = append(errs, read.Err)
+			}
+		})
+		require.NoError(t, err)
+		require.Len(t, errs, 2)
+		require.ErrorIs(t, errs[0], raft.ErrTransferFailed)
+		require.ErrorIs(t, errs[1], raft.ErrReadDropped)
+
+		tr, err := record.Trace(bytes.NewReader(file))
+		require.NoError(t, err)
+		require.Nil(t, tr.Violation)
 	}
 }

@@ -103,11 +103,13 @@ func (d dice) IntN(n int) int {
 	return v
 }
 
-// sentinels are the errors of a Storage that a replay can distinguish. The position of an error in
+// sentinels are the errors, of a Storage or a call, that a replay can distinguish. The position of an error in
 // this list is its bit in a recording, so add new errors only at the end.
 var sentinels = []error{
 	raft.ErrCompacted, raft.ErrUnavailable, raft.ErrSnapshotTemporarilyUnavailable, raft.ErrSnapOutOfDate,
-	raft.ErrDataLoss,
+	raft.ErrDataLoss, raft.ErrTwoHistories, raft.ErrConfig, raft.ErrProposalDropped, raft.ErrConfChangeRefused,
+	raft.ErrReadDropped, raft.ErrTransferFailed, raft.ErrCampaignRefused, raft.ErrMalformed, raft.ErrStepLocalMsg,
+	raft.ErrStepPeerNotFound, raft.ErrLeaseReads, raft.ErrAck,
 }
 
 func kindsOf(err error) (kinds uint64) {
