@@ -62,11 +62,18 @@ var (
 	// ErrDataLoss: durable data was lost, and this member has stopped. Keep its data, and check for
 	// ErrTwoHistories first. Without that error, the loss is this member's own: replace it with an
 	// empty member with a new id. A *DataLossError holds the reason.
+	//
+	// Record this error on disk, and refuse to start the member again: after a leader change, it
+	// may not notice the same loss. Nor can it notice every loss, so replace a member that has lost
+	// data even without this error.
 	ErrDataLoss = errors.New("raft: data loss")
 	// ErrTwoHistories: the leader's log contradicts an entry that this member has committed. Other
 	// members may have lost their data, and this one may hold the only copy of acknowledged writes.
 	// Do not replace or wipe it. Keep the data of all members until you have chosen one history. An
 	// error that matches ErrTwoHistories also matches ErrDataLoss.
+	//
+	// Until then, do not restart this member either: the leader's snapshot could overwrite its data
+	// without an error.
 	ErrTwoHistories = fmt.Errorf("%w: two histories exist", ErrDataLoss)
 )
 

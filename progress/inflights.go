@@ -118,8 +118,8 @@ func (in Inflights) clone() Inflights {
 	return Inflights{w: &w}
 }
 
-// Sound is a consistency check. It verifies that the last indexes of the in-flight appends ascend
-// and lie strictly between match and next, and that their sizes add up to Bytes.
+// Sound reports whether the window is consistent: the last indexes of the in-flight appends ascend
+// and lie strictly between match and next, and their sizes add up to Bytes.
 func (in *Inflights) Sound(match, next uint64) bool {
 	var sum uint64
 	for i := range in.Count() {

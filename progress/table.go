@@ -55,7 +55,7 @@ func (t Table) Clone() Table {
 	return out
 }
 
-// Rest reduces the memory of an idle leader. For each member, it frees the cached heartbeat message
+// Rest frees buffers that an idle leader does not need: for each member, the cached heartbeat message
 // (LastHeartbeat), and the Inflights buffer if no appends are in flight.
 func (t Table) Rest() {
 	for i := range t {

@@ -40,6 +40,9 @@ func (c *ConfChangeV2) LeavesJoint() bool {
 
 // DecodeConfChange decodes the change in a committed entry. It returns an error if the entry has
 // another type or its data is malformed.
+//
+// Use it instead of proto.Unmarshal, which may return an empty change without an error if you
+// choose the wrong one of ConfChange and ConfChangeV2.
 func DecodeConfChange(e *Entry) (ConfChangeI, error) {
 	var cc ConfChangeI
 	switch e.GetType() {

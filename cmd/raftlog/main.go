@@ -2,9 +2,9 @@
 //
 //	raftlog dump DIR
 //
-// prints all records of the log in the directory DIR, one per line, and says what is damaged and
+// prints all records of the log in the directory DIR, one per line, and says what is corrupt and
 // where. It changes nothing. While a member writes the log, the last record may look incomplete.
-// The exit status is 1 for damage or an error, and 2 for a wrong command line.
+// The exit status is 1 for corruption or an error, and 2 for a wrong command line.
 package main
 
 import (

@@ -14,7 +14,7 @@ import (
 
 // Step 11: make a new cluster from a backup, or from the last survivor.
 
-// force makes a copy of an old member's directory that of the only member of a new cluster.
+// force turns a copied data directory into a new cluster of one member.
 // It returns the end of the old log.
 //
 // The new cluster id keeps the old members out. The new member id is one that the log never removes,
