@@ -82,7 +82,7 @@ func (tr tree) testWith(t *testing.T, dir string, list []exception, flags ...str
 			leftOut = append(leftOut, e.test)
 		}
 	}
-	for _, name := range glob(t, tr.path(dir, "*_test.go")) {
+	for _, name := range tr.testFiles(t, dir) {
 		text := read(t, name)
 		if changed := strings.NewReplacer(changes...).Replace(text); changed != text {
 			write(t, name, changed)
@@ -90,6 +90,11 @@ func (tr tree) testWith(t *testing.T, dir string, list []exception, flags ...str
 		}
 	}
 	return tr.test(t, dir, quick, append(flags, "-skip="+exactly(leftOut...))...)
+}
+
+// testFiles returns the files in which an exception replaces its text. Scripts quote errors, too.
+func (tr tree) testFiles(t *testing.T, dir string) []string {
+	return append(glob(t, tr.path(dir, "*_test.go")), glob(t, tr.path(dir, "testdata", "scripts", "*.txt"))...)
 }
 
 // stale returns the exceptions without which their tests neither fail nor hang.
@@ -111,7 +116,7 @@ func (tr tree) stale(t *testing.T, dir string, list []exception) (stale []except
 // A release may have a hundred of them, and compiling the tests for each would take too long.
 func (tr tree) neededRewordings(t *testing.T, dir string, list []exception) []exception {
 	var source strings.Builder
-	for _, name := range glob(t, tr.path(dir, "*_test.go")) {
+	for _, name := range tr.testFiles(t, dir) {
 		source.WriteString(read(t, name))
 	}
 	var rewordings, others []exception
