@@ -47,7 +47,7 @@ var (
 	ErrMalformed = errors.New("raft: malformed message")
 	// ErrStepLocalMsg: Step was given a message of a local type, such as MsgHup, which members
 	// never send to each other. The message was ignored.
-	ErrStepLocalMsg = errors.New("raft: local message from the network")
+	ErrStepLocalMsg = errors.New("raft: Step does not accept local message types")
 	// ErrStepPeerNotFound: a response from a member outside the configuration was ignored.
 	ErrStepPeerNotFound = errors.New("raft: response from an unknown member")
 	// ErrNotLeader: only the leader can serve the request. This package never returns this error.
@@ -55,10 +55,10 @@ var (
 	ErrNotLeader = errors.New("raft: not the leader")
 	// ErrLeaseReads: ForgetLeader was called although Config.LeaseReads is set. That is not
 	// allowed, because the leader's lease relies on the follower not voting for another member.
-	ErrLeaseReads = errors.New("raft: lease reads rely on the leader that would be forgotten")
+	ErrLeaseReads = errors.New("raft: ForgetLeader is not allowed with LeaseReads")
 	// ErrAck: the caller acknowledged work that no Ready has delivered yet. It passed too high a
 	// Ready.Mark to AckAppend, or too high an index to AckApply. The call was ignored.
-	ErrAck = errors.New("raft: acknowledgement of what was not handed out")
+	ErrAck = errors.New("raft: acknowledged work that no Ready has delivered")
 	// ErrDataLoss: durable data was lost, and this member has stopped. Keep its data, and check for
 	// ErrTwoHistories first. Without that error, the loss is this member's own: replace it with an
 	// empty member with a new id. A *DataLossError holds the reason.
@@ -115,13 +115,13 @@ func (r DropReason) String() string {
 	case DropTransferring:
 		return "leadership is being transferred"
 	case DropTooMuchUncommitted:
-		return "too much is uncommitted"
+		return "uncommitted entries exceed MaxUncommittedSize"
 	case DropNotMember:
 		return "this member is not a voter"
 	case DropForwardingDisabled:
 		return "not the leader, and forwarding is disabled"
 	case DropOtherTerm:
-		return "it is bound to a term that is not the current one"
+		return "the term passed with the proposal is not the current term"
 	case DropTooLarge:
 		return "it is larger than Config.MaxProposalSize allows"
 	default:
@@ -131,7 +131,7 @@ func (r DropReason) String() string {
 
 func (e *ProposalDroppedError) Error() string {
 	if e.Reason == DropTransferring {
-		return fmt.Sprintf("%v: leadership is being transferred to %d", ErrProposalDropped, e.Target)
+		return fmt.Sprintf("%v: leadership is being transferred to member %d", ErrProposalDropped, e.Target)
 	}
 	return fmt.Sprintf("%v: %v", ErrProposalDropped, e.Reason)
 }
@@ -174,7 +174,7 @@ type TransferError struct {
 }
 
 func (e *TransferError) Error() string {
-	return fmt.Sprintf("%v: to %d: %s", ErrTransferFailed, e.Target, e.Reason)
+	return fmt.Sprintf("%v: target member %d: %s", ErrTransferFailed, e.Target, e.Reason)
 }
 
 // Is matches ErrTransferFailed.
@@ -200,7 +200,7 @@ type MalformedError struct {
 }
 
 func (e *MalformedError) Error() string {
-	return fmt.Sprintf("%v: %v from %d: %s", ErrMalformed, e.Type, e.From, e.Reason)
+	return fmt.Sprintf("%v: %v from member %d: %s", ErrMalformed, e.Type, e.From, e.Reason)
 }
 
 // Is matches ErrMalformed.
@@ -219,7 +219,7 @@ const contradicted = "where another one is committed here"
 func (e *DataLossError) Error() string {
 	advice := "move its data aside, and replace this member by one with a new id"
 	if e.Is(ErrTwoHistories) {
-		advice = "two histories exist, and either may hold answered commands: " +
+		advice = "two histories exist, and either may hold acknowledged writes: " +
 			"keep the data of all members until you have chosen one"
 	}
 	return fmt.Sprintf("%v: %s; %s", ErrDataLoss, e.Reason, advice)

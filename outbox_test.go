@@ -243,8 +243,8 @@ func TestOutboxInvalidAcks(t *testing.T) {
 	require.Equal(t, uint64(1), rd.Mark)
 	require.ErrorIs(t, rn.AckAppend(2), ErrAck)
 	require.ErrorIs(t, rn.AckApply(2), ErrAck, "entry 2 is committed, but not handed out")
-	require.ErrorContains(t, rn.AckAppend(2), "AckAppend(2): the last Mark handed out is 1")
-	require.ErrorContains(t, rn.AckApply(3), "AckApply(3): the last index handed out is 1")
+	require.ErrorContains(t, rn.AckAppend(2), "AckAppend's mark (2) must be at most the last Ready.Mark (1)")
+	require.ErrorContains(t, rn.AckApply(3), "AckApply's index (3) must be at most the last index delivered to apply (1)")
 	require.False(t, rn.HasReady(), "invalid acknowledgements have no effect")
 
 	require.NoError(t, storage.Save(rd.Snapshot, rd.Entries, rd.HardState))

@@ -18,7 +18,7 @@ func malformed(m *raftpb.Message, reason string) error {
 // secondLeader rejects a message of another leader in the same term. Two leaders in one term break
 // Election Safety (§5.2), and no member can repair that.
 func (r *raft) secondLeader(m *raftpb.Message) error {
-	err := malformed(m, fmt.Sprintf("two leaders in one term: %d leads", r.lead))
+	err := malformed(m, fmt.Sprintf("two leaders in one term: member %d is already the leader of term %d", r.lead, r.term))
 	if m.Type == raftpb.MsgHeartbeat { // log only for heartbeats: they recur, so that is enough
 		r.rivalHeard(m, err)
 	}
@@ -27,21 +27,22 @@ func (r *raft) secondLeader(m *raftpb.Message) error {
 
 // impossible panics, because checkMessage should have rejected the message.
 func (r *raft) impossible(m *raftpb.Message) error {
-	panic(fmt.Sprintf("raft: no rule for %v: %s", m.Type, r.describe()))
+	panic(fmt.Sprintf("raft: internal error: no handler for %v: %s", m.Type, r.describe()))
 }
 
 // checkMessage rejects messages that break the protocol, so that no peer can trigger an assertion.
 func (r *raft) checkMessage(m *raftpb.Message) error {
 	switch {
 	case m == nil:
-		return malformed(m, "there is none")
+		return malformed(m, "the message is nil")
 	case m.To != r.id && m.To != None:
-		return malformed(m, fmt.Sprintf("it is for %d, and this is %d", m.To, r.id))
+		return malformed(m, fmt.Sprintf("addressed to member %d, but this is member %d; check the transport's addresses", m.To, r.id))
 	case m.From == None:
-		return malformed(m, "it names no sender")
+		return malformed(m, "missing sender (From is 0)")
 	case m.Term > maxNumber || m.Index > maxNumber || m.LogTerm > maxNumber || m.Commit > maxNumber ||
 		m.RejectHint > maxNumber:
-		return malformed(m, "a number is out of range")
+		return malformed(m, fmt.Sprintf("a term or index (%d) exceeds the limit of 2^62",
+			max(m.Term, m.Index, m.LogTerm, m.Commit, m.RejectHint)))
 	}
 	switch m.Type {
 	case raftpb.MsgProp:
@@ -51,9 +52,9 @@ func (r *raft) checkMessage(m *raftpb.Message) error {
 	}
 	switch {
 	case m.From == r.id && m.Type != raftpb.MsgReadIndex: // ownRead explains how a read can come back to its sender
-		return malformed(m, "it names this member as its sender")
+		return malformed(m, "the sender has this member's own ID; check for duplicate IDs and wrong addresses")
 	case m.Term == 0 && m.Type != raftpb.MsgReadIndex:
-		return malformed(m, "it has no term")
+		return malformed(m, "missing term (Term is 0)")
 	}
 	switch m.Type {
 	case raftpb.MsgApp:
@@ -66,16 +67,19 @@ func (r *raft) checkMessage(m *raftpb.Message) error {
 		raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp, raftpb.MsgTimeoutNow, raftpb.MsgTimeoutNowRefused:
 		return nil
 	}
-	return malformed(m, "its type is unknown")
+	return malformed(m, "unknown message type")
 }
 
 func checkProposed(m *raftpb.Message) error {
 	if len(m.Entries) == 0 {
-		return malformed(m, "it proposes nothing")
+		return malformed(m, "empty proposal (no Entries)")
 	}
 	for _, e := range m.Entries {
-		if e == nil || e.Type < raftpb.EntryNormal || e.Type > raftpb.EntryConfChangeV2 {
-			return malformed(m, "it proposes an entry of an unknown type")
+		if e == nil {
+			return malformed(m, "a proposed entry is nil")
+		}
+		if e.Type < raftpb.EntryNormal || e.Type > raftpb.EntryConfChangeV2 {
+			return malformed(m, fmt.Sprintf("a proposed entry has the unknown type %d", e.Type))
 		}
 	}
 	return nil
@@ -83,7 +87,7 @@ func checkProposed(m *raftpb.Message) error {
 
 func checkRead(m *raftpb.Message) error {
 	if len(m.Entries) != 1 {
-		return malformed(m, fmt.Sprintf("it has %d entries in place of the one that holds the read's id",
+		return malformed(m, fmt.Sprintf("a read message must have exactly one entry, which holds the read's id, but has %d",
 			len(m.Entries)))
 	}
 	return nil
@@ -92,24 +96,27 @@ func checkRead(m *raftpb.Message) error {
 // checkAppend checks that a leader of term m.Term could have the entries of m in its log.
 func checkAppend(m *raftpb.Message) error {
 	if m.Index == 0 && m.LogTerm != 0 {
-		return malformed(m, "the entry before the first has a term")
+		return malformed(m, fmt.Sprintf("LogTerm (%d) must be 0 if Index is 0", m.LogTerm))
 	}
-	if m.FollowerCommit && (len(m.Entries) > 0 || m.LogTerm != m.Term) {
-		return malformed(m, "it is a permit with entries, or for an entry of another term")
+	if m.FollowerCommit && len(m.Entries) > 0 {
+		return malformed(m, fmt.Sprintf("an append with FollowerCommit must have no entries, but has %d", len(m.Entries)))
+	}
+	if m.FollowerCommit && m.LogTerm != m.Term {
+		return malformed(m, fmt.Sprintf("in an append with FollowerCommit, LogTerm (%d) must equal Term (%d)", m.LogTerm, m.Term))
 	}
 	index, term := m.Index, m.LogTerm
 	for _, e := range m.Entries {
 		at := entryID{term: e.GetTerm(), index: e.GetIndex()}
 		switch {
 		case at.index != index+1:
-			return malformed(m, fmt.Sprintf("entry %d follows entry %d", at.index, index))
+			return malformed(m, fmt.Sprintf("entries are not consecutive: entry %d follows entry %d", at.index, index))
 		case at.term < term || at.term == 0:
-			return malformed(m, fmt.Sprintf("entry %d has term %d after term %d", at.index, at.term, term))
+			return malformed(m, fmt.Sprintf("entry %d has term %d, but must have at least term %d", at.index, at.term, max(1, term)))
 		}
 		index, term = at.index, at.term
 	}
 	if term > m.Term {
-		return malformed(m, fmt.Sprintf("an entry has term %d, and the leader is in term %d", term, m.Term))
+		return malformed(m, fmt.Sprintf("an entry's term (%d) must not exceed the message's Term (%d)", term, m.Term))
 	}
 	return nil
 }
@@ -118,12 +125,12 @@ func checkSnapshot(m *raftpb.Message) error {
 	meta := m.Snapshot.GetMetadata()
 	switch {
 	case meta.GetIndex() == 0 || meta.GetIndex() > maxNumber:
-		return malformed(m, fmt.Sprintf("its snapshot has index %d", meta.GetIndex()))
+		return malformed(m, fmt.Sprintf("the snapshot's index (%d) must be between 1 and 2^62", meta.GetIndex()))
 	case meta.GetTerm() == 0 || meta.GetTerm() > m.Term:
-		return malformed(m, fmt.Sprintf("its snapshot has term %d, and the leader is in term %d", meta.GetTerm(),
-			m.Term))
+		return malformed(m, fmt.Sprintf("the snapshot's term (%d) must be between 1 and the message's Term (%d)",
+			meta.GetTerm(), m.Term))
 	case len(meta.GetConfState().GetVoters()) == 0:
-		return malformed(m, "its snapshot has a configuration without voters")
+		return malformed(m, "the snapshot's ConfState has no voters; the sender must store one with each snapshot")
 	}
 	if _, err := confchange.FromConfState(meta.GetConfState()); err != nil {
 		return malformed(m, err.Error())

@@ -26,10 +26,10 @@ func TestMembershipRefusedChanges(t *testing.T) {
 		want   string
 	}{
 		{"demote the last voter", stored{voters: []uint64{1}}, changeOf(single(addLearner, 1)), "it would leave no voters"},
-		{"an unknown type in a ConfChange", stored{}, &raftpb.ConfChange{Type: 9, NodeId: 2}, "change type 9 is unknown"},
-		{"an unknown transition", stored{}, &raftpb.ConfChangeV2{Transition: 9}, "transition 9 is unknown"},
+		{"an unknown type in a ConfChange", stored{}, &raftpb.ConfChange{Type: 9, NodeId: 2}, "unknown ConfChangeType 9"},
+		{"an unknown transition", stored{}, &raftpb.ConfChangeV2{Transition: 9}, "unknown ConfChangeTransition 9"},
 		{"a change in a joint configuration", stored{outgoing: []uint64{1, 2, 4}}, changeOf(single(addVoter, 5)),
-			"the configuration is joint and has to be left first"},
+			"the configuration is joint; wait until that ends, or end an explicit one with an empty ConfChangeV2"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			l := startLeader(t, tt.p)

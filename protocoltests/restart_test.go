@@ -64,8 +64,8 @@ func TestRestartOrBootstrap(t *testing.T) {
 		{"a used storage without peers", used, nil, callRestart},
 		{"a storage with a vote only", voted, peers(1, 2, 3), callRestart},
 		{"peers without this member", empty, peers(2, 3), "this member, 1, is not among the peers"},
-		{"a peer twice", empty, peers(1, 2, 2), "the peers name 2 twice, or no member"},
-		{"a peer without an id", empty, peers(1, 0), "the peers name 0 twice, or no member"},
+		{"a peer twice", empty, peers(1, 2, 2), "duplicate peer ID 2"},
+		{"a peer without an id", empty, peers(1, 0), "peer ID must not be 0"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			rn, err := raft.NewRawNode(&raft.Config{ID: 1, Storage: tt.storage()})
@@ -257,25 +257,25 @@ func TestRestartApplied(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		applied uint64
-		refused bool
+		refusal string
 		// first is the index of the first entry that is applied again, or 0 if there is none.
 		first uint64
 	}{
-		{"0 means the snapshot", 0, false, 11},
-		{"the snapshot", 10, false, 11},
-		{"after the snapshot", 12, false, 13},
-		{"the commit index", 13, false, 0},
-		{"before the snapshot", 9, true, 0},
-		{"after the commit index", 14, true, 0},
-		{"after the last entry", 99, true, 0},
+		{"0 means the snapshot", 0, "", 11},
+		{"the snapshot", 10, "", 11},
+		{"after the snapshot", 12, "", 13},
+		{"the commit index", 13, "", 0},
+		{"before the snapshot", 9, "Applied (9) must be at least FirstIndex()-1 (10)", 0},
+		{"after the commit index", 14, "Applied (14) must be at most the stored commit index (13)", 0},
+		{"after the last entry", 99, "Applied (99) must be at most the stored commit index (13)", 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			storage := storageOf(t, &raftpb.HardState{Term: 3, Commit: 13}, []uint64{1},
 				command(11, 3), command(12, 3), command(13, 3), command(14, 3))
 			rn, err := raft.NewRawNode(&raft.Config{ID: 1, Storage: storage, Applied: tt.applied})
-			if tt.refused {
+			if tt.refusal != "" {
 				require.ErrorIs(t, err, raft.ErrConfig)
-				require.ErrorContains(t, err, "is not in [10, 13], from before the storage's first entry to its commit index")
+				require.ErrorContains(t, err, tt.refusal)
 				return
 			}
 			require.NoError(t, err)
@@ -315,9 +315,9 @@ func TestRestartConfigurationMatchesApplied(t *testing.T) {
 		{"the snapshot's configuration, nothing is applied", []uint64{1}, 0, ""},
 		{"the last configuration", []uint64{1, 2, 3}, 13, ""},
 		{"the configuration at the applied index", []uint64{1, 2}, 11, ""},
-		{"two changes are missing", []uint64{1}, 13, "returned voters:[1], which is older than entry 12, [+3]; Applied is 13"},
-		{"one change is missing", []uint64{1, 2}, 12, "returned voters:[1 2], which is older than entry 12, [+3]; Applied is 12"},
-		{"no configuration", nil, 0, "entries up to 10 are applied, and InitialState returned no voters"},
+		{"two changes are missing", []uint64{1}, 13, "returned the ConfState voters:[1], which is older than entry 12 (the change [+3]), although Applied is 13"},
+		{"one change is missing", []uint64{1, 2}, 12, "returned the ConfState voters:[1 2], which is older than entry 12 (the change [+3]), although Applied is 12"},
+		{"no configuration", nil, 0, "entries up to index 10 are applied, but InitialState returned no voters"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			_, err := raft.NewRawNode(&raft.Config{ID: 1, Storage: grown(t, tt.voters), Applied: tt.applied})
@@ -341,7 +341,7 @@ func TestRestartConfigurationLacksOlderChange(t *testing.T) {
 		changeEntry(t, 11, 3, changeOf(single(addVoter, 2), single(addVoter, 3))), leaveJoint(12, 3))
 	_, err := raft.NewRawNode(&raft.Config{ID: 1, Storage: s, Applied: 12})
 	require.ErrorIs(t, err, raft.ErrConfig)
-	require.ErrorContains(t, err, "returned voters:[1], which is older than entry 11, [+2 +3]; Applied is 12")
+	require.ErrorContains(t, err, "returned the ConfState voters:[1], which is older than entry 11 (the change [+2 +3]), although Applied is 12")
 }
 
 // reporting is a storage that reports the applied index of a durable state machine.
@@ -380,7 +380,7 @@ func TestRestartAppliedIndexOfStorage(t *testing.T) {
 func TestRestartAfterRejectedChange(t *testing.T) {
 	storage := grown(t, []uint64{1, 2})
 	_, err := raft.NewRawNode(&raft.Config{ID: 1, Storage: storage, Applied: 13})
-	require.ErrorContains(t, err, "if the application left that change out, let the Storage report AppliedIndex")
+	require.ErrorContains(t, err, "if the application rejected that change, implement AppliedStorage")
 	rn, err := raft.NewRawNode(&raft.Config{ID: 1, Storage: reporting{storage, 13, nil}})
 	require.NoError(t, err)
 	assert.Equal(t, []uint64{1, 2}, rn.Status().Config.Voters)

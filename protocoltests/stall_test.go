@@ -31,7 +31,7 @@ func TestStallOfVoterThatMayNotCampaign(t *testing.T) {
 	l.ticks(1500)
 	assert.Equal(t, 2, log.count("may not campaign"))
 	assert.Contains(t, log.String(), "CatchUp 0")
-	assert.Contains(t, l.Status().CannotCampaign, "the log lacks entries that are committed")
+	assert.Contains(t, l.Status().CannotCampaign, "this member must first catch up")
 	assert.Empty(t, clone.Status().CannotCampaign)
 	l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, Term: 3})
 	assert.Empty(t, l.Status().CannotCampaign, "a leader will send the entries")
@@ -98,7 +98,7 @@ func TestStallForMissingEntriesIsReportedWhileApplying(t *testing.T) {
 		corehooks.Of(l.RawNode).ExcuseApply()
 		l.ticks(1)
 	}
-	assert.Contains(t, l.Status().CannotCampaign, "the log lacks entries that are committed")
+	assert.Contains(t, l.Status().CannotCampaign, "this member must first catch up")
 }
 
 func TestStallEndsWithCampaign(t *testing.T) {
@@ -106,7 +106,7 @@ func TestStallEndsWithCampaign(t *testing.T) {
 	l.slow = true
 	l.receive(&raftpb.Message{Type: raftpb.MsgApp, From: 2, Term: 1, Index: 2, LogTerm: 1, Entries: removalsOf(t, 1, 3), Commit: 3})
 	l.ticks(100)
-	require.Contains(t, l.Status().CannotCampaign, "the configuration change at 3 is committed and not applied")
+	require.Contains(t, l.Status().CannotCampaign, "the committed configuration change at index 3 must first be applied")
 	l.slow = false
 	l.finishWrites(len(l.writes))
 	l.Advance()
@@ -129,12 +129,12 @@ func TestStallIsNotReportedWithoutCause(t *testing.T) {
 
 func TestStallOfMemberThatRefusesItsLeader(t *testing.T) {
 	for want, m := range map[string]*raftpb.Message{
-		"removed and added again":    {Type: raftpb.MsgApp, From: 2, Epoch: 1},
-		"entry 5 follows entry 0":    {Type: raftpb.MsgApp, From: 2, Entries: entries(5, 1)},
-		"its snapshot has index 0":   {Type: raftpb.MsgSnap, From: 2},
-		"it is for 7":                {Type: raftpb.MsgApp, From: 2, To: 7},
-		"two leaders in one term: 2": {Type: raftpb.MsgHeartbeat, From: 3},
-		"the member has lost data":   {Type: raftpb.MsgHeartbeat, From: 2, Commit: 9},
+		"removed and added again":           {Type: raftpb.MsgApp, From: 2, Epoch: 1},
+		"entry 5 follows entry 0":           {Type: raftpb.MsgApp, From: 2, Entries: entries(5, 1)},
+		"the snapshot's index (0)":          {Type: raftpb.MsgSnap, From: 2},
+		"addressed to member 7":             {Type: raftpb.MsgApp, From: 2, To: 7},
+		"two leaders in one term: member 2": {Type: raftpb.MsgHeartbeat, From: 3},
+		"this member has lost data":         {Type: raftpb.MsgHeartbeat, From: 2, Commit: 9},
 	} {
 		t.Run(want, func(t *testing.T) {
 			var log errorLog

@@ -51,7 +51,7 @@ func TestStorageErrorAtStart(t *testing.T) {
 		for _, first := range []uint64{0, 98} {
 			_, err := start(func(s *fakeStorage) { s.OnFirstIndex = func() (uint64, error) { return first, nil } })
 			require.ErrorIs(t, err, raft.ErrConfig)
-			require.ErrorContains(t, err, "do not fit")
+			require.ErrorContains(t, err, "must be at least 1, and at most one above LastIndex (12)")
 		}
 	})
 	t.Run("the configuration is invalid", func(t *testing.T) {
@@ -140,7 +140,7 @@ func TestStorageDataLossStopsMember(t *testing.T) {
 		twoHistories bool
 	}{
 		{"the member has acknowledged more entries", &raftpb.Message{Type: raftpb.MsgHeartbeat, Commit: 5},
-			"knows that this member held entry 5; the log ends at 3", false},
+			"knows that this member held entry 5, but this member's log ends at index 3", false},
 		{"a committed entry has another term on the leader", &raftpb.Message{Type: raftpb.MsgApp, Index: 2, LogTerm: 3}, "", true},
 		{"the leader sends another entry in place of a committed one",
 			&raftpb.Message{Type: raftpb.MsgApp, Index: 1, LogTerm: 1, Entries: entries(2, 3, 3)}, "", true},

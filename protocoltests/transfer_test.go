@@ -80,23 +80,23 @@ func TestTransferResult(t *testing.T) {
 	}{
 		{"another member leads", nil, func(l *testMember) {
 			l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 3, Term: 2})
-		}, "3 leads instead", false},
+		}, "member 3 became the leader instead", false},
 		{"another member leads after the quorum check has failed", func(l *testMember) { l.ticks(15) }, func(l *testMember) {
 			l.ticks(5)
 			require.Equal(l.t, raft.StateFollower, l.Status().RaftState)
 			assert.Empty(l.t, l.takeTransferResults(), "the target may still win")
 			l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 3, Term: 2})
-		}, "3 leads instead", false},
+		}, "member 3 became the leader instead", false},
 		{"the old leader leads again", nil, func(l *testMember) {
 			l.receive(&raftpb.Message{Type: raftpb.MsgAppResp, From: 3, Term: 2, Reject: true})
 			l.become(raft.StateLeader)
-		}, "1 leads instead", true},
+		}, "member 1 became the leader instead", true},
 		{"the target is demoted", func(l *testMember) {
 			require.NoError(l.t, l.ProposeConfChange(changeOf(single(addLearner, 2))))
 		}, func(l *testMember) { l.ackAppends(2, 3) }, "no longer a voter", true},
 		{"a transfer to the leader itself cancels it, as in etcd's raft", nil, func(l *testMember) {
 			require.NoError(l.t, l.TransferLeader(1))
-		}, "to 2: 1 was asked to go on leading", true},
+		}, "target member 2: cancelled by a transfer to the current leader, member 1", true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			l := startLeader(t, stored{})

@@ -87,7 +87,7 @@ type RefusedError struct {
 }
 
 func (e *RefusedError) Error() string {
-	return fmt.Sprintf("%v by %d: %s: %s", ErrRefused, e.By, e.Reason, e.Message)
+	return fmt.Sprintf("%v by member %d: %s: %s", ErrRefused, e.By, e.Reason, e.Message)
 }
 
 // Is always matches ErrRefused. It also matches ErrTooLarge if a size limit was the reason.

@@ -26,11 +26,11 @@ const (
 func appendFrame(b []byte, m *raftpb.Message, limit int) ([]byte, error) {
 	size := raftpb.MessageSize(m)
 	if size > limit {
-		return b, fmt.Errorf("%w: a message of %d bytes is over the limit of %d", ErrTooLarge, size, limit)
+		return b, fmt.Errorf("%w: a message of %d bytes is over the limit of %d (MaxFrameSize)", ErrTooLarge, size, limit)
 	}
 	if cost := messageCost(m, size); cost > costLimit(limit) {
 		return b, fmt.Errorf("%w: a message of %d bytes would take %d bytes in memory when decoded, "+
-			"over the limit of %d", ErrTooLarge, size, cost, costLimit(limit))
+			"over the limit of %d (4 times MaxFrameSize)", ErrTooLarge, size, cost, costLimit(limit))
 	}
 	out, err := raftpb.AppendMessage(binary.AppendUvarint(b, uint64(size)), m)
 	if err != nil {
@@ -104,7 +104,7 @@ func (f *frameReader) length() (int, error) {
 		return 0, err
 	}
 	if size > uint64(f.max) {
-		return 0, refusal(ReasonFrameTooLarge, "an incoming frame of %d bytes exceeds the limit of %d", size, f.max)
+		return 0, refusal(ReasonFrameTooLarge, "an incoming frame of %d bytes exceeds the limit of %d (MaxFrameSize)", size, f.max)
 	}
 	return int(size), nil
 }
@@ -173,7 +173,7 @@ func decodeMessage(payload []byte, limit int) (*raftpb.Message, error) {
 	}
 	if cost > costLimit(limit) {
 		return nil, refusal(ReasonFrameTooLarge,
-			"decoding a message of %d bytes would take %d bytes in memory, over the limit of %d", len(payload), cost, costLimit(limit))
+			"decoding a message of %d bytes would take %d bytes in memory, over the limit of %d (4 times MaxFrameSize)", len(payload), cost, costLimit(limit))
 	}
 	m := new(raftpb.Message)
 	if err := raftpb.UnmarshalMessage(payload, m); err != nil {

@@ -132,7 +132,7 @@ func (b *snapshotBody) nextChunk() ([]byte, error) {
 	b.size += int64(len(chunk))
 	switch {
 	case b.size > b.limit:
-		return nil, refusal(ReasonSnapshotTooLarge, "the snapshot's body is larger than the limit of %d bytes", b.limit)
+		return nil, refusal(ReasonSnapshotTooLarge, "the snapshot's body is larger than the limit of %d bytes (MaxSnapshotSize)", b.limit)
 	case b.announced >= 0 && b.size > b.announced:
 		return nil, refusal(ReasonSnapshotCorrupt, "the snapshot's body is larger than the %d bytes announced", b.announced)
 	}

@@ -415,7 +415,7 @@ func TestStreamDropsTooLargeMessageOnly(t *testing.T) {
 			require.EqualValues(t, 3, got[1].Index)
 			require.EqualValues(t, 1, a.peer(2).Bulk.DroppedTooLarge)
 			require.ErrorIs(t, a.peer(2).Bulk.LastTooLarge, ErrTooLarge)
-			require.ErrorContains(t, a.peer(2).Bulk.LastTooLarge, "MsgApp to 2")
+			require.ErrorContains(t, a.peer(2).Bulk.LastTooLarge, "MsgApp to member 2")
 			eventually(t, "the drop is reported", func() bool { return a.raft.unreachableCount(2) > before })
 			require.EqualValues(t, 1, a.peer(2).Bulk.Connects)
 		})

@@ -56,8 +56,15 @@ type appliedError struct {
 }
 
 func (e *appliedError) Error() string {
-	return fmt.Sprintf("raftlog: group %d: the applied index %d is outside the log's range [%d, %d]: %v",
-		e.group, e.applied, e.first, e.last, e.cause)
+	advice := ""
+	switch {
+	case errors.Is(e.cause, raft.ErrCompacted):
+		advice = "; restore the state machine from the snapshot first"
+	case errors.Is(e.cause, raft.ErrUnavailable):
+		advice = "; the log has lost entries, or belongs to another state machine"
+	}
+	return fmt.Sprintf("raftlog: group %d: the applied index %d is outside the log's range [%d, %d]: %v%s",
+		e.group, e.applied, e.first, e.last, e.cause, advice)
 }
 
 func (e *appliedError) Unwrap() error { return e.cause }

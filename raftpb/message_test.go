@@ -123,6 +123,6 @@ func TestDecodeConfChangeErrors(t *testing.T) {
 	assert.EqualError(t, err, "raftpb: entry 7 of type EntryNormal carries no configuration change")
 	for _, typ := range []EntryType{EntryConfChange, EntryConfChangeV2} {
 		_, err = DecodeConfChange(&Entry{Type: typ, Index: 7, Data: []byte{0xff}})
-		assert.ErrorContains(t, err, "raftpb: configuration change in entry 7: ")
+		assert.ErrorContains(t, err, "raftpb: cannot decode the configuration change in entry 7: ")
 	}
 }

@@ -35,7 +35,7 @@ func force(cfg config) (end logEnd, err error) {
 	}
 	if old.Cluster == m.cluster {
 		return end, fmt.Errorf("the directory already belongs to member %d of cluster %d: "+
-			"if it is a backup, do not start it, but force it under a new cluster id", old.ID, old.Cluster)
+			"-force needs a new -cluster id; if this is a backup, never start it in the old cluster", old.ID, old.Cluster)
 	}
 	if err := m.loadState(); err != nil {
 		return end, err
@@ -44,7 +44,7 @@ func force(cfg config) (end logEnd, err error) {
 		return end, err
 	}
 	if m.id == old.ID || m.addressOf(m.id) != "" || slices.Contains(end.members, m.id) {
-		return end, fmt.Errorf("the old cluster has had a member %d: copy the directory to a new id", m.id)
+		return end, fmt.Errorf("id %d was used in the old cluster: copy the directory to an unused id, and pass that as -id", m.id)
 	}
 	// These files stop only the old member, which cannot start under this id.
 	m.dir.removeIf(func(name string) bool { return name == dataLossFile || name == historyFile })
@@ -91,7 +91,7 @@ func scanLog(disk raft.Storage, applied uint64) (end logEnd, err error) {
 		return end, err
 	}
 	if last == 0 {
-		return end, errors.New("this member has no data: choose another one")
+		return end, errors.New("this member has no data: use -force on a copy of another member")
 	}
 	end = logEnd{
 		index:   max(first-1, applied),
@@ -110,7 +110,8 @@ func scanLog(disk raft.Storage, applied uint64) (end logEnd, err error) {
 		for _, e := range page {
 			switch {
 			case e.Term < end.term && e.Index <= hard.GetCommit():
-				return end, fmt.Errorf("the committed entry %d has a lower term than the one before: choose another member", e.Index)
+				return end, fmt.Errorf("the log is corrupt: committed entry %d has a lower term than the one before; "+
+					"use -force on a copy of another member", e.Index)
 			case e.Term < end.term:
 				return end, nil // a leader has replaced this entry and all later ones, so the core ignores them too
 			}

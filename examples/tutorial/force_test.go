@@ -83,9 +83,9 @@ func TestForceRefusesOldIDs(t *testing.T) {
 			want        string
 		}{
 			{1, forcedID, "already belongs to member 3 of cluster 1"},
-			{forcedCluster, 3, "has had a member 3"},
-			{forcedCluster, 2, "has had a member 2"}, // removed before the snapshot
-			{forcedCluster, 4, "has had a member 4"}, // added after it
+			{forcedCluster, 3, "id 3 was used"},
+			{forcedCluster, 2, "id 2 was used"}, // removed before the snapshot
+			{forcedCluster, 4, "id 4 was used"}, // added after it
 		} {
 			cfg := c.config(3, hostOf(3))
 			cfg.cluster, cfg.id = tt.cluster, tt.id

@@ -37,8 +37,10 @@ func (m *member) changeMembers(ctx context.Context, c change) error {
 		var done bool
 		var err error
 		switch s := m.node.Status(); {
+		case s.Lead == raft.None:
+			return fmt.Errorf("%w: no leader is known; retry later", raft.ErrNotLeader)
 		case s.Lead != m.id:
-			return fmt.Errorf("%w: the leader is %d (0 if unknown)", raft.ErrNotLeader, s.Lead)
+			return fmt.Errorf("%w: send the change to the leader, member %d", raft.ErrNotLeader, s.Lead)
 		case s.Applied < s.PendingConfIndex:
 			// An earlier change is under way.
 		case !s.ConfigSettled || s.LastIndex <= began:
@@ -51,7 +53,7 @@ func (m *member) changeMembers(ctx context.Context, c change) error {
 			return err
 		}
 		if err := m.pause(ctx); err != nil {
-			return fmt.Errorf("the change is incomplete: check that the members run, and repeat it: %w", err)
+			return fmt.Errorf("the membership change is incomplete: check that the members are running, and repeat it: %w", err)
 		}
 	}
 }
@@ -96,11 +98,11 @@ func (m *member) stepChange(ctx context.Context, c change, s raft.Status, live [
 func (m *member) checkChange(c change, conf *raftpb.ConfState) error {
 	switch {
 	case c.add == c.remove:
-		return errors.New("name a member to add, another one to remove, or both")
+		return errors.New("pass add=ID, remove=ID, or both with different ids")
 	case c.add == 0 && c.address != "":
-		return errors.New("an address needs a member to add")
+		return errors.New("address=HOST:PORT needs add=ID")
 	case c.remove != 0 && m.addressOf(c.remove) == "":
-		return fmt.Errorf("there is no member %d", c.remove)
+		return fmt.Errorf("cannot remove member %d: the cluster has no such member", c.remove)
 	case c.add == 0 && len(without(conf.Voters, c.remove)) == 0:
 		return errors.New("the last voter cannot be removed")
 	case c.add == 0:

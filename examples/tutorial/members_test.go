@@ -20,10 +20,10 @@ func TestChangeKeepsMajority(t *testing.T) {
 			change change
 			want   string
 		}{
-			{change{}, "name a member"},
-			{change{remove: 9}, "no member 9"},
+			{change{}, "pass add=ID, remove=ID"},
+			{change{remove: 9}, "member 9: the cluster has no such member"},
 			{change{add: 4, address: "no port"}, "not host:port"},
-			{change{remove: 3, address: hostOf(4)}, "needs a member to add"},
+			{change{remove: 3, address: hostOf(4)}, "needs add=ID"},
 			{change{remove: 2}, "incomplete"},
 			{change{add: 4, address: "typo:7000", remove: 2}, "incomplete"},
 			{change{add: 4, address: "typo:7000", remove: 3}, "incomplete"},
@@ -86,9 +86,12 @@ func TestChangesMissedWhileDownSurviveOwnSnapshot(t *testing.T) {
 func TestChangeIsDoneWhollyOrRefused(t *testing.T) {
 	withCluster(t, variant{}, func(c *cluster) {
 		c.create(4, nil)
-		for _, body := range []string{"remove=2&remove=3", "add=4&address=" + hostOf(4) + "&replace=3"} {
+		for says, body := range map[string]string{
+			`"remove" is repeated`: "remove=2&remove=3",
+			`"replace" is unknown`: "add=4&address=" + hostOf(4) + "&replace=3",
+		} {
 			_, err := c.members[1].serveChange(c.deadline(), []byte(body))
-			require.ErrorContains(c, err, "unknown or repeated")
+			require.ErrorContains(c, err, says)
 			c.requireState(1, "first", 1, 2, 3)
 		}
 		_, err := c.members[1].serveChange(c.deadline(), []byte("add=&address=&remove=3&remove=3"))

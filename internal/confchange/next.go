@@ -119,13 +119,13 @@ func (c Config) next(cc *raftpb.ConfChangeV2) (Config, error) {
 	case raftpb.ConfChangeTransitionAuto:
 	case raftpb.ConfChangeTransitionJointImplicit, raftpb.ConfChangeTransitionJointExplicit:
 	default:
-		return Config{}, fmt.Errorf("transition %d is unknown", int32(cc.GetTransition()))
+		return Config{}, fmt.Errorf("unknown ConfChangeTransition %d", int32(cc.GetTransition()))
 	}
 	switch auto := cc.GetTransition() == raftpb.ConfChangeTransitionAuto; {
 	case cc.LeavesJoint():
 		return c.leaveJoint()
 	case c.Joint():
-		return Config{}, fmt.Errorf("the configuration is joint and has to be left first")
+		return Config{}, fmt.Errorf("the configuration is joint; wait until that ends, or end an explicit one with an empty ConfChangeV2")
 	case auto && len(cc.GetChanges()) == 1:
 		return c.apply(cc.GetChanges())
 	default:
@@ -135,7 +135,7 @@ func (c Config) next(cc *raftpb.ConfChangeV2) (Config, error) {
 
 func (c Config) enterJoint(cc *raftpb.ConfChangeV2) (Config, error) {
 	if len(c.Voters) == 0 {
-		return Config{}, fmt.Errorf("there are no voters yet, and a joint configuration needs them")
+		return Config{}, fmt.Errorf("there are no voters yet; add the first one with a single change, not a joint one")
 	}
 	c.Outgoing = &Outgoing{
 		Voters:    c.Voters,
@@ -146,7 +146,7 @@ func (c Config) enterJoint(cc *raftpb.ConfChangeV2) (Config, error) {
 
 func (c Config) leaveJoint() (Config, error) {
 	if !c.Joint() {
-		return Config{}, fmt.Errorf("the configuration is not joint")
+		return Config{}, fmt.Errorf("an empty change ends a joint configuration, but the configuration is not joint")
 	}
 	for _, id := range c.LearnersNext() {
 		c.Learners = with(c.Learners, id)
@@ -174,7 +174,7 @@ func (c Config) apply(changes []*raftpb.ConfChangeSingle) (Config, error) {
 			c = c.remove(id)
 		case raftpb.ConfChangeUpdateNode:
 		default:
-			return Config{}, fmt.Errorf("change type %d is unknown", int32(ch.GetType()))
+			return Config{}, fmt.Errorf("unknown ConfChangeType %d", int32(ch.GetType()))
 		}
 	}
 	if len(c.Voters) == 0 {
