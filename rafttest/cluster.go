@@ -169,7 +169,8 @@ func (c *Cluster[M, C, R]) Leader() uint64 {
 			}
 		}
 		if time.Since(start) >= leaderTimeout {
-			c.t.Fatalf("rafttest: no leader after %v: is a majority running and connected? The members report %+v", leaderTimeout, all)
+			c.t.Fatalf("rafttest: no leader after %v: check that a majority of the voters is running and connected. The members report %+v",
+				leaderTimeout, all)
 		}
 	}
 }

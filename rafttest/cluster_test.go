@@ -242,14 +242,14 @@ func TestClusterNamesMistakes(t *testing.T) {
 		"member 7 was never started; the started members are [1 2]": func(c *totals) { c.Member(7) },
 		"there is no member 7; the known members are [1 2]":         func(c *totals) { c.Crash(7) },
 		"there is no member 3; the known members are [1 2]":         func(c *totals) { c.CutOff(1, 3) },
-		"0 is not a valid member id":                                func(c *totals) { c.Start(0) },
-		"member 1 is running already":                               func(c *totals) { c.Start(1) },
+		"member id must not be 0":                                   func(c *totals) { c.Start(0) },
+		"member 1 is already running":                               func(c *totals) { c.Start(1) },
 		"member 1 cannot be stopped":                                func(c *totals) { c.Crash(1); _ = c.Stop(1) },
 		"no leader after 1m0s":                                      func(c *totals) { c.CutOff(1); c.Leader() },
-		"the ID or Dir in the Config of member 3": func(c *totals) {
+		"a configure function must not change Config.Dir, but that of member 3 was changed": func(c *totals) {
 			c.Start(3, func(cfg *replica.Config) { cfg.Dir = "elsewhere" })
 		},
-		"starting member 3: member 1 listens at member-1 already": func(c *totals) {
+		"starting member 3: member 1 is already listening at member-1": func(c *totals) {
 			c.Start(3, func(cfg *replica.Config) { cfg.Members[3] = c.Address(1) })
 		},
 	} {

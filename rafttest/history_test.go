@@ -86,7 +86,7 @@ func TestHistoryIsRecordedOnlyOnDemand(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "._v1.4.history"), []byte("from macOS"), 0o600))
 	assert.Empty(t, adding(t, dir, ""))
 
-	assert.Contains(t, doubling(t, dir, "v1.4"), "never replaced")
+	assert.Contains(t, doubling(t, dir, "v1.4"), "never overwritten")
 	assert.Contains(t, doubling(t, dir, "v1.5"), "an upgrade from v1.4")
 	assert.NoFileExists(t, filepath.Join(dir, "v1.5.history"))
 	kept, err := os.ReadFile(path)
@@ -97,7 +97,7 @@ func TestHistoryIsRecordedOnlyOnDemand(t *testing.T) {
 func TestHistoryFailureExplainsItself(t *testing.T) {
 	failure := upgrade(t, adding, doubling)
 	assert.Regexp(t, `^rafttest: .*v1.history:5: an upgrade from v1 would make members differ or stop.
-It first goes wrong at the command {"Key":"(.)","By":(\d)}. There, v1 answered \d, and this code answers \d+.
+The first difference appears at the command {"Key":"(.)","By":(\d)}. There, v1 returned \d, and this code returns \d+.
 In a member that restores the snapshot that v1 took there, 1 command later, the result of {.*} is \d+.
 In a member that replays the log, it is \d+.
 Apply must do with stored commands what it did before.*

@@ -65,7 +65,7 @@ type process struct {
 func NewNetwork(t testing.TB, founders int, configure ...func(*replica.Config)) *Network {
 	t.Helper()
 	if founders < 0 {
-		t.Fatalf("rafttest: a cluster cannot have %d initial members", founders)
+		t.Fatalf("rafttest: the number of initial members (%d) must not be negative", founders)
 	}
 	n := &Network{
 		t: t, founders: uint64(founders), configure: configure, began: time.Now(), servers: map[uint64]*server{},
@@ -93,7 +93,7 @@ func (n *Network) close() {
 func (n *Network) server(id uint64) *server {
 	n.t.Helper()
 	if id == 0 {
-		n.t.Fatalf("rafttest: 0 is not a valid member id")
+		n.t.Fatalf("rafttest: member id must not be 0")
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -175,7 +175,7 @@ func (n *Network) Run(id uint64, open func(replica.Config) (io.Closer, error), c
 	n.t.Helper()
 	s := n.server(id)
 	if n.Running(id) {
-		n.t.Fatalf("rafttest: member %d is running already: stop or crash it before you start it again", id)
+		n.t.Fatalf("rafttest: member %d is already running: stop or crash it before you start it again", id)
 	}
 	n.kill(id, false) // a member that has ended by itself still has its process
 	p := &process{net: n.net.Spawn(id), fence: &fence{killed: make(chan struct{}), syncs: &s.syncs}}
@@ -183,8 +183,11 @@ func (n *Network) Run(id uint64, open func(replica.Config) (io.Closer, error), c
 	for _, adjust := range slices.Concat(n.configure, configure) {
 		adjust(&cfg)
 	}
-	if cfg.ID != id && (cfg.ID != 0 || cfg.Address == "") || cfg.Dir != n.Dir(id) {
-		n.t.Fatalf("rafttest: the ID or Dir in the Config of member %d was changed", id)
+	if cfg.ID != id && (cfg.ID != 0 || cfg.Address == "") {
+		n.t.Fatalf("rafttest: a configure function must not change Config.ID, but that of member %d was changed to %d", id, cfg.ID)
+	}
+	if cfg.Dir != n.Dir(id) {
+		n.t.Fatalf("rafttest: a configure function must not change Config.Dir, but that of member %d was changed to %q", id, cfg.Dir)
 	}
 	err := p.net.Listen(cmp.Or(strings.TrimSpace(cfg.Address), cfg.Members[id]))
 	if err == nil {

@@ -46,7 +46,7 @@ func (p Program) untested(c program.Coverage, n int) (g gaps) {
 	g.addCalls(p, c, n)
 	g.addMembers(c)
 	g.addSilence(p, c)
-	g.add(n == 1, "the faults that take turns between even and odd seeds")
+	g.add(n == 1, "the faults that alternate between even and odd seeds, because there was only one run")
 	return g
 }
 
@@ -72,7 +72,8 @@ func (g *gaps) addDisk(p Program, c program.Coverage) {
 	g.add(c.OnFS == 0, "syncs, and crashes between two operations of Server.FS, because no file is on it")
 	g.add(c.OnFS > 0 && c.DiskCrashes == 0, "crashes between two operations of Server.FS, because no member changed it during those faults")
 	g.add(c.OnRealFiles > 0, "syncs of the real files below Server.Dir, which keep their unsynced data")
-	g.add(c.OnRealFiles > 0, "most crashes between two writes to real files, because those cannot be intercepted; %d fell there", c.BetweenRealWrites)
+	g.add(c.OnRealFiles > 0, "most crashes between two writes to real files, because those cannot be intercepted; %d such crashes happened by chance",
+		c.BetweenRealWrites)
 	g.add(c.OnFS > 0 && p.SyncTime == 0, "slow disks, because SyncTime is 0")
 	g.add(c.WithoutFetches > 0, "slow reads of the Storage, because Config.BackgroundFetch is not set")
 	g.add(c.Watched > c.WithoutFetches && p.SyncTime == 0, "late results of fetches, which need a Node and a SyncTime")

@@ -18,7 +18,7 @@ import (
 )
 
 // ErrPassed is returned by Report for a run in which no rule was broken.
-var ErrPassed = errors.New("rafttest: no rule was broken")
+var ErrPassed = errors.New("rafttest: nothing to report: the run broke no rule")
 
 // Failure describes a simulated run that violated a [Rule], and lists the files that [Report] wrote for
 // debugging it.
@@ -205,7 +205,7 @@ func check(t testing.TB, run func(Options) (Result, error), o Options, n int, di
 				err = f.write(dir, o, test)
 			}
 			if err != nil {
-				return fmt.Sprintf("seed %d: %v; the report failed: %v", o.Seed, r.Violation, err)
+				return fmt.Sprintf("seed %d: %v; the report files could not be written: %v", o.Seed, r.Violation, err)
 			}
 			return f.String()
 		}

@@ -84,7 +84,7 @@ func TestWatchSuspectsOnlyNeededFetches(t *testing.T) {
 		run        func(*rawCluster)
 	}{
 		{"never taken", "FinishFetches: member 1 .* for member 3, but TakeFetches was not called", func(*rawCluster) {}},
-		{"dropped", "FinishFetches: member 1 .* but Fetched has not got its result", func(c *rawCluster) { c.members[1].TakeFetches() }},
+		{"dropped", "FinishFetches: member 1 .* but the result was never passed to Fetched", func(c *rawCluster) { c.members[1].TakeFetches() }},
 		{"finished", "^$", func(c *rawCluster) { c.fetch(5) }},
 		{"dropped, and no longer needed", "^$", func(c *rawCluster) {
 			c.members[1].TakeFetches()

@@ -26,7 +26,7 @@ func TestWatchSuspectsAReplayAfterAReceivedSnapshot(t *testing.T) {
 		name, want string
 		adjust     []func(*raft.Config)
 	}{
-		{"no Applied", "member 3 restarted with a snapshot at index 9, but got the entries from 8 on again", []func(*raft.Config){noApplied}},
+		{"no Applied", "member 3 restarted with a snapshot at index 9, but got the entries from index 8 on to apply again", []func(*raft.Config){noApplied}},
 		{"an own storage", "ResumeAtApplied: member 3 restarted without Config.Applied", []func(*raft.Config){noApplied, ownStorage}},
 		{"with Applied", "^$", nil},
 	} {
@@ -49,7 +49,7 @@ func TestWatchSuspectsAReplayAfterAReceivedSnapshot(t *testing.T) {
 }
 
 func TestWatchSuspectsAnAbandonedFetchUntilItsResultArrives(t *testing.T) {
-	for arrives, want := range map[bool]string{false: "Fetched has not got its result", true: "^$"} {
+	for arrives, want := range map[bool]string{false: "the result was never passed to Fetched", true: "^$"} {
 		c := newRawCluster(t)
 		c.bootstrap(backgroundFetch)
 		c.lag()

@@ -127,7 +127,7 @@ func startCases() []watchCase {
 		}
 	}
 	return []watchCase{
-		{"other peers", `SamePeers: member 2 .*\[1, 2\], but member 1 with \[1, 2, 3\]`, bootstrapWith(threePeers[:2]...)},
+		{"other peers", `SamePeers: member 2 .*\[1, 2\], but member 1 was bootstrapped with \[1, 2, 3\]`, bootstrapWith(threePeers[:2]...)},
 		{"another context", `SamePeers: .*2="here"`, bootstrapWith(raft.Peer{ID: 1}, raft.Peer{ID: 2, Context: []byte("here")}, raft.Peer{ID: 3})},
 		{"peers in another order", correct, bootstrapWith(raft.Peer{ID: 3}, raft.Peer{ID: 2}, raft.Peer{ID: 1})},
 		{"other voters in a first snapshot", "SamePeers", seedWith(1, 2)},
@@ -147,7 +147,7 @@ func startCases() []watchCase {
 			}
 			c.elect()
 		}},
-		{"a replaced suffix stays", "ReadBack: member 1 acknowledged a log that ends at 5, but its Storage has entries up to 9", func(c *rawCluster) {
+		{"a replaced suffix stays", "ReadBack: member 1 acknowledged a log that ends at index 5, but its Storage has entries up to index 9", func(c *rawCluster) {
 			c.bootstrap(func(cfg *raft.Config) { cfg.Storage = &growingLog{Storage: cfg.Storage} })
 			c.overwrite()
 		}},
@@ -256,7 +256,7 @@ func restartCases() []watchCase {
 			c.members[2].editHardState(func(hs *raftpb.HardState) { hs.Commit = 4 })
 			c.restart(2, applied(6))
 		}},
-		{"lost entries", "KeepAcknowledged: member 2 restarts with entries up to 4, but had acknowledged entries up to 6", func(c *rawCluster) {
+		{"lost entries", "KeepAcknowledged: member 2 restarts with entries up to index 4, but had acknowledged entries up to index 6", func(c *rawCluster) {
 			old := c.members[2].disk.Clone()
 			c.propose(1, 2)
 			c.start(2, old)
@@ -330,7 +330,7 @@ func loopCases() []watchCase {
 		return c.members[1]
 	}
 	return bootstrapped([]watchCase{
-		{"Advance covers a Ready that waits", "WriteBeforeAck: member 1 acknowledged the entries up to 9, but its Storage ends at 4",
+		{"Advance covers a Ready that waits", "WriteBeforeAck: member 1 acknowledged the entries up to index 9, but its Storage ends at index 4",
 			inBatches(2, func(m *rawMember, batch []raft.Ready) { m.handleSerially(batch[0]) })},
 		{"AckAppend covers only its own, while later ones are saved", correct, inBatches(2, func(m *rawMember, batch []raft.Ready) {
 			m.save(batch[0])
@@ -360,7 +360,7 @@ func loopCases() []watchCase {
 			c.propose(1, 2)
 			c.restart(2)
 		}},
-		{"TakeAcks, sent before the write", "KeepAcknowledged: member 2 restarts with entries up to 4", func(c *rawCluster) {
+		{"TakeAcks, sent before the write", "KeepAcknowledged: member 2 restarts with entries up to index 4", func(c *rawCluster) {
 			c.members[2].handle = func(m *rawMember, _ raft.Ready) { c.send(m.TakeAcks()) }
 			c.propose(1, 2)
 			c.restart(2)
@@ -423,7 +423,7 @@ func loopCases() []watchCase {
 			c.change(raftpb.ConfChangeAddLearnerNode, 4)
 			c.members[1].snapshot(4, old, 4)
 		}},
-		{"a snapshot at the last index", "SnapshotMatchesIndex: .*only up to 4", func(c *rawCluster) { uncommitted(c).snapshot(6, c.members[1].conf, 2) }},
+		{"a snapshot at the last index", "SnapshotMatchesIndex: .*only up to index 4", func(c *rawCluster) { uncommitted(c).snapshot(6, c.members[1].conf, 2) }},
 		{"compaction up to the last index", "CompactBehindSnapshot", func(c *rawCluster) { uncommitted(c).snapshot(4, c.members[1].conf, 6) }},
 		{"a clone goes another way", correct, func(c *rawCluster) {
 			clone := c.members[1].Clone(c.members[1].disk.Clone(), nil)
@@ -542,8 +542,8 @@ func TestWatchExplainsOnlyFailedTests(t *testing.T) {
 		want   string
 	}{
 		{false, []func(*raft.Config){noApplied}, "^$"},
-		{true, []func(*raft.Config){noApplied}, "ResumeAtApplied: member 2 restarted with a snapshot at index 4, but got the entries from 4 on again"},
-		{true, []func(*raft.Config){noApplied, ownStorage}, "ResumeAtApplied: member 2 restarted without Config.Applied, and got the entries from 4 on"},
+		{true, []func(*raft.Config){noApplied}, "ResumeAtApplied: member 2 restarted with a snapshot at index 4, but got the entries from index 4 on to apply again"},
+		{true, []func(*raft.Config){noApplied, ownStorage}, "ResumeAtApplied: member 2 restarted without Config.Applied, and got the entries from index 4 on"},
 		{true, []func(*raft.Config){ownStorage}, "^$"},
 	} {
 		c := newRawCluster(t)

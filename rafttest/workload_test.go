@@ -38,7 +38,7 @@ func TestExampleWorkloadPassesUnderProgram(t *testing.T) {
 
 func TestExampleWorkloadFindsItsBugs(t *testing.T) {
 	tier.LongWithRace(t)
-	const tooLarge = ` with 10\d{5} or more bytes of data that never reached .*does the transport limit the size`
+	const tooLarge = ` messages with 10\d{5} or more bytes of data that never reached .*does the transport limit the size`
 	for _, tt := range []struct {
 		name string
 		bugs storeBugs

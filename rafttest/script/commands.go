@@ -1,6 +1,7 @@
 package script
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -56,8 +57,11 @@ func (e *env) join(id uint64, conf *raftpb.ConfState, log []*raftpb.Entry, hard 
 	if err := storage.Save(nil, log, hard); err != nil {
 		return nil, err
 	}
-	if id == raft.None || e.find(id) != nil {
-		return nil, fmt.Errorf("cannot add member %d: the id is 0 or in use", id)
+	switch {
+	case id == raft.None:
+		return nil, errors.New("member id must not be 0")
+	case e.find(id) != nil:
+		return nil, fmt.Errorf("cannot add member %d: the id is already in use", id)
 	}
 	m := &member{id: id, config: e.config, storage: storage}
 	if err := m.start(); err != nil {
@@ -75,7 +79,7 @@ const maxMembers = 16
 func (a *args) count() uint64 {
 	n := a.number("the number of members")
 	if n == 0 || n > maxMembers {
-		a.fail("%d members are too few or too many", n)
+		a.fail("the number of members (%d) must be from 1 to %d", n, maxMembers)
 	}
 	return n
 }
@@ -148,8 +152,11 @@ func (e *env) restart(a *args) error {
 	id := a.number("the id of a member")
 	a.finish()
 	m := e.find(id)
-	if m == nil || m.node != nil {
-		return fmt.Errorf("there is no member %d that is down", id)
+	switch {
+	case m == nil:
+		return fmt.Errorf("there is no member %d", id)
+	case m.node != nil:
+		return fmt.Errorf("member %d is running: crash it before you restart it", id)
 	}
 	if err := m.start(); err != nil {
 		e.outcome(err)
@@ -241,7 +248,7 @@ func takeReport(a *args) call {
 	case "failure":
 		status = raft.SnapshotFailure
 	default:
-		a.fail("%q is neither finish nor failure", word)
+		a.fail("the snapshot status %q must be finish or failure", word)
 	}
 	return func(rn *raft.RawNode) error {
 		rn.ReportSnapshot(peer, status)
@@ -266,14 +273,17 @@ func takeConfChange(a *args) call {
 		}
 		t, known := types[word[0]]
 		if !known {
-			a.fail("%q is not a change", word)
+			a.fail("invalid change %q: must be v, l, r or u followed by a member id, as in v4", word)
 		}
 		cc.Changes = append(cc.Changes, &raftpb.ConfChangeSingle{Type: t, NodeId: a.parse("a change", word[1:])})
 	}
-	leaveMismatch := leave != (len(cc.Changes) == 0)
-	v1Mismatch := v1 && len(cc.Changes) != 1
-	if leaveMismatch || v1Mismatch {
-		a.fail("it has %d changes", len(cc.Changes))
+	switch n := len(cc.Changes); {
+	case leave && n > 0:
+		a.fail("leave cannot be combined with changes")
+	case !leave && n == 0:
+		a.fail("missing change: give one such as v4, or leave")
+	case v1 && n != 1:
+		a.fail("as-v1 needs exactly one change, but got %d", n)
 	}
 	var change raftpb.ConfChangeI = cc
 	if v1 {

@@ -77,7 +77,7 @@ func (e *env) member(a *args) *member {
 	case m == nil:
 		a.fail("there is no member %d", id)
 	case m.node == nil:
-		a.fail("member %d is down", id)
+		a.fail("member %d is down: restart it first", id)
 	}
 	return m
 }
@@ -118,7 +118,7 @@ func (e *env) checkLeader(id uint64, s raft.Status) error {
 		return nil
 	}
 	if other, ok := e.leaders[s.Term]; ok && other != id {
-		return fmt.Errorf("election safety is broken: %d and %d lead term %d", other, id, s.Term)
+		return fmt.Errorf("election safety is violated: members %d and %d both lead term %d", other, id, s.Term)
 	}
 	e.leaders[s.Term] = id
 	return nil
@@ -128,7 +128,7 @@ func (e *env) checkLeader(id uint64, s raft.Status) error {
 func (e *env) checkApplied(entry *raftpb.Entry) error {
 	first, ok := e.applied[entry.GetIndex()]
 	if ok && !proto.Equal(first, entry) {
-		return fmt.Errorf("state machine safety is broken: %s was applied elsewhere, now %s",
+		return fmt.Errorf("state machine safety is violated: one member applied %s, and another applies %s at the same index",
 			raftpb.DescribeEntry(first), raftpb.DescribeEntry(entry))
 	}
 	e.applied[entry.GetIndex()] = entry
@@ -256,7 +256,7 @@ func (e *env) applyTo(m *member, index uint64) error {
 		entry := m.applying[0]
 		m.applying = m.applying[1:]
 		if entry.GetIndex() != m.machine.index+1 {
-			return fmt.Errorf("entry %d is to be applied after %d", entry.GetIndex(), m.machine.index)
+			return fmt.Errorf("entries must be applied consecutively, but index %d follows index %d", entry.GetIndex(), m.machine.index)
 		}
 		if err := e.checkApplied(entry); err != nil {
 			return err

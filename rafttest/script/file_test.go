@@ -82,7 +82,7 @@ func TestRefusedScriptsFailAndStayUnchanged(t *testing.T) {
 		{"an empty subtest", "subtest a\n\nsubtest end\n", "checks nothing"},
 		{"UTF-16", "\xff\xfe#\x00\n\x00", "save it as UTF-8"},
 		{"a line that hides the rest", sample + "\n#" + strings.Repeat("x", 1<<16) + "\nelect 1\n----\n", ":10: a line must be shorter"},
-		{"an invalid command after CR", "# comment\relect 1\r----\r", "there is no command elect"},
+		{"an invalid command after CR", "# comment\relect 1\r----\r", "unknown command elect"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			for _, flag := range []string{"-rewrite=false", "-rewrite"} {

@@ -28,7 +28,7 @@ func (a *args) link() link {
 	}
 	from, to, ok := strings.Cut(word, "->")
 	if !ok {
-		a.fail("%q is not a link", word)
+		a.fail("invalid link %q: must be like 1->2, 1->*, *->2 or *", word)
 	}
 	return link{from: a.end(from), to: a.end(to)}
 }
@@ -39,7 +39,7 @@ func (a *args) end(word string) uint64 {
 	}
 	id, err := strconv.ParseUint(word, 10, 64)
 	if err != nil || id == raft.None {
-		a.fail("%q is not an end of a link", word)
+		a.fail("invalid end %q of a link: must be a member id or *", word)
 	}
 	return id
 }
@@ -99,7 +99,7 @@ func (e *env) pick(verb string, a *args) error {
 	limit := a.value("n", math.MaxUint64)
 	kind, typed := a.optional()
 	if _, known := raftpb.MessageType_value[kind]; typed && !known {
-		a.fail("there is no message type %s", kind)
+		a.fail("unknown message type %s: must be a raftpb.MessageType, such as MsgApp", kind)
 	}
 	a.finish()
 	var fits []*raftpb.Message
@@ -110,7 +110,7 @@ func (e *env) pick(verb string, a *args) error {
 	}
 	switch n := uint64(len(fits)); {
 	case n == 0:
-		return fmt.Errorf("no such message is under way")
+		return fmt.Errorf("no message in flight matches: the command network lists those in flight")
 	case last:
 		fits = fits[n-1:]
 	case limit < n:

@@ -107,7 +107,7 @@ func title(cmd string, cmdArgs []datadriven.CmdArg) string {
 func (e *env) command(name string, cmdArgs []datadriven.CmdArg) error {
 	do, known := commands[name]
 	if !known {
-		return fmt.Errorf("script: there is no command %s", name)
+		return fmt.Errorf("script: unknown command %s: the documentation of package script lists the commands", name)
 	}
 	if err := e.try(do, newArgs(cmdArgs)); err != nil {
 		return fmt.Errorf("script: %s: %w", title(name, cmdArgs), err)
@@ -267,7 +267,7 @@ func (a *args) value(name string, otherwise uint64) uint64 {
 	case 1:
 		return ns[0]
 	default:
-		a.fail("%s has more than one value", name)
+		a.fail("argument %s must have a single value", name)
 		return 0
 	}
 }
@@ -284,9 +284,9 @@ func (a *args) parse(what, word string) uint64 {
 // A command first removes all arguments that it knows, then calls finish, and only then does its work.
 func (a *args) finish() {
 	for _, w := range a.words {
-		a.fail("%s is one argument too many", w)
+		a.fail("unexpected extra argument %s", w)
 	}
 	for name := range a.named {
-		a.fail("%s is not an argument", name)
+		a.fail("unknown argument %s", name)
 	}
 }

@@ -30,22 +30,22 @@ func TestInvalidCommandsFailScript(t *testing.T) {
 		lines []string
 		want  string
 	}{
-		{"an unknown command", []string{"elect 1"}, "there is no command elect"},
+		{"an unknown command", []string{"elect 1"}, "unknown command elect"},
 		{"an unknown member", []string{"campaign 1"}, "there is no member 1"},
 		{"a member that is down", []string{"members 1", "crash 1", "campaign 1"}, "member 1 is down"},
 		{"a member twice", []string{"members 1", "add 1"}, "cannot add member 1"},
 		{"a missing argument", []string{"members 1", "propose 1"}, "data is missing"},
-		{"one argument too many", []string{"members 1", "campaign 1 2"}, "2 is one argument too many"},
-		{"an unknown argument", []string{"members 1", "compact 1 kept=2"}, "kept is not an argument"},
+		{"one argument too many", []string{"members 1", "campaign 1 2"}, "unexpected extra argument 2"},
+		{"an unknown argument", []string{"members 1", "compact 1 kept=2"}, "unknown argument kept"},
 		{"an invalid number", []string{"members x"}, `"x" is not a number`},
-		{"an unknown option", []string{"config prevote"}, "prevote is one argument too many"},
-		{"an invalid link", []string{"members 2", "deliver 1-2"}, `"1-2" is not a link`},
-		{"nothing to deliver", []string{"members 2", "deliver 1->2"}, "no such message is under way"},
-		{"an unknown type", []string{"members 2", "deliver 1->2 MsgVotes"}, "there is no message type MsgVotes"},
-		{"an invalid change", []string{"members 2", "conf-change 1 x3"}, `"x3" is not a change`},
-		{"no changes", []string{"members 2", "conf-change 1"}, "it has 0 changes"},
-		{"an unknown fetch", []string{"members 1", "fetched 1 1"}, "member 1 has no open fetch 1"},
-		{"a restart of a running member", []string{"members 2", "restart 1"}, "there is no member 1 that is down"},
+		{"an unknown option", []string{"config prevote"}, "unexpected extra argument prevote"},
+		{"an invalid link", []string{"members 2", "deliver 1-2"}, `invalid link "1-2"`},
+		{"nothing to deliver", []string{"members 2", "deliver 1->2"}, "no message in flight matches"},
+		{"an unknown type", []string{"members 2", "deliver 1->2 MsgVotes"}, "unknown message type MsgVotes"},
+		{"an invalid change", []string{"members 2", "conf-change 1 x3"}, `invalid change "x3"`},
+		{"no changes", []string{"members 2", "conf-change 1"}, "missing change"},
+		{"an unknown fetch", []string{"members 1", "fetched 1 1"}, "member 1 has no pending fetch 1"},
+		{"a restart of a running member", []string{"members 2", "restart 1"}, "member 1 is running: crash it"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			_, err := play(t, newEnv(), tt.lines...)
@@ -75,13 +75,13 @@ func TestBrokenRulesFailScript(t *testing.T) {
 		e := newEnv()
 		e.leaders[1] = 2
 		_, err := play(t, e, "members 1", "campaign 1", "stabilize")
-		assert.ErrorContains(t, err, "election safety is broken: 2 and 1 lead term 1")
+		assert.ErrorContains(t, err, "election safety is violated: members 2 and 1 both lead term 1")
 	})
 	t.Run("another entry is applied elsewhere", func(t *testing.T) {
 		e := newEnv()
 		e.applied[2] = &raftpb.Entry{Term: 1, Index: 2, Data: []byte("y")}
 		_, err := play(t, e, "members 1", "campaign 1", "stabilize", "propose 1 x", "stabilize")
-		assert.ErrorContains(t, err, `state machine safety is broken: 1/2 "y" was applied elsewhere, now 1/2 "x"`)
+		assert.ErrorContains(t, err, `state machine safety is violated: one member applied 1/2 "y", and another applies 1/2 "x" at the same index`)
 	})
 	t.Run("an entry to be applied is not stored", func(t *testing.T) {
 		e := newEnv()
@@ -90,7 +90,7 @@ func TestBrokenRulesFailScript(t *testing.T) {
 		m := e.find(1)
 		require.NoError(t, m.node.AckAppend(m.lastMark()), "the script has not stored the entry")
 		_, err = play(t, e, "take 1")
-		assert.ErrorContains(t, err, `1/2 "x" is to be applied, but is not stored`)
+		assert.ErrorContains(t, err, `applies 1/2 "x" before that entry is stored`)
 	})
 	t.Run("an entry is applied out of order", func(t *testing.T) {
 		e := newEnv()
@@ -98,7 +98,7 @@ func TestBrokenRulesFailScript(t *testing.T) {
 		require.NoError(t, err)
 		m := e.find(1)
 		m.applying = []*raftpb.Entry{{Term: 1, Index: 2}}
-		assert.ErrorContains(t, e.applyTo(m, 2), "entry 2 is to be applied after 0")
+		assert.ErrorContains(t, e.applyTo(m, 2), "entries must be applied consecutively, but index 2 follows index 0")
 	})
 }
 

@@ -148,11 +148,11 @@ func (sh *sharedLog) readSome(rng *rand.Rand) error {
 	before := sh.now()
 	first, err := sh.store.FirstIndex()
 	if err != nil {
-		return fmt.Errorf("FirstIndex fails during a write: %w", err)
+		return fmt.Errorf("FirstIndex fails during a concurrent write: %w", err)
 	}
 	last, err := sh.store.LastIndex()
 	if err != nil {
-		return fmt.Errorf("LastIndex fails during a write: %w", err)
+		return fmt.Errorf("LastIndex fails during a concurrent write: %w", err)
 	}
 	if first == 0 || last < first {
 		return nil
@@ -161,14 +161,14 @@ func (sh *sharedLog) readSome(rng *rand.Rand) error {
 	sp := span{lo, lo + 1 + rng.Uint64N(last-lo+1), rng.Uint64N(1000)}
 	entries, err := sh.store.Entries(sp.lo, sp.hi, sp.maxBytes)
 	if err = sh.checkEntries(before, sp, entries, err); err != nil {
-		return fmt.Errorf("during a write, %w", err)
+		return fmt.Errorf("during a concurrent write, %w", err)
 	}
 	if lo > before.saved.hard.GetCommit() || lo > before.acknowledged || before.finishedCuts < len(before.cuts) {
 		return nil // the core never asks for the term of an entry that is being written
 	}
 	term, err := sh.store.Term(lo)
 	if want := before.saved.term(lo); !sh.mayBeCompacted(lo, err) && (err != nil || term != want) {
-		return fmt.Errorf("during a write, Term(%d) returns (%d, %v), instead of %d", lo, term, err, want)
+		return fmt.Errorf("during a concurrent write, Term(%d) returns (%d, %v), instead of term %d", lo, term, err, want)
 	}
 	return nil
 }
@@ -180,7 +180,7 @@ func (sh *sharedLog) checkEntries(before progress, sp span, got []*raftpb.Entry,
 	case slices.ContainsFunc(after.cuts[before.finishedCuts:], func(cut uint64) bool { return cut < sp.hi }):
 		return nil // the core ignores any result for entries that were replaced meanwhile
 	case sp.hi-1 > after.saved.last():
-		return fmt.Errorf("LastIndex is at least %d, but the saved log ends at %d", sp.hi-1, after.saved.last())
+		return fmt.Errorf("LastIndex is at least %d, but the saved log ends at index %d", sp.hi-1, after.saved.last())
 	case sh.mayBeCompacted(sp.lo, err):
 		return nil
 	case errors.Is(err, raft.ErrUnavailable) && sp.hi-1 > before.acknowledged:

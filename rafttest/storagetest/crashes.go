@@ -172,9 +172,9 @@ func (sub *subject) testInsideCalls(t testing.TB, kind crashKind) {
 	}
 	switch longest {
 	case 0:
-		t.Skip("not checked: no call fails after FailAfter(0)")
+		t.Skip("not checked: no call fails after FailAfter(0); let FailAfter make the disk fail")
 	case maxSteps:
-		t.Skipf("checked in part: a call still fails after FailAfter(%d)", maxSteps-1)
+		t.Skipf("checked in part: a call still fails after FailAfter(%d), so crashes in its later steps are not tested", maxSteps-1)
 	}
 }
 

@@ -445,7 +445,7 @@ func TestLossyDesignFails(t *testing.T) {
 				return d.sound.Entries(lo, hi, maxBytes)
 			}
 		}, "Entries(2, 17, no limit) fails"},
-		"cannot read during a write": {writesSlowly(func(write, uint64) bool { return true }), "during a write, Entries("},
+		"cannot read during a write": {writesSlowly(func(write, uint64) bool { return true }), "during a concurrent write, Entries("},
 	} {
 		t.Run(name, func(t *testing.T) {
 			require.Contains(t, firstFailure(t, func() Store { return newDesign(c.change) }), c.want)

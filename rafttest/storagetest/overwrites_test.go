@@ -132,7 +132,7 @@ func (s *replayer) Reopen() (Store, error) {
 
 func TestOverwrittenTailMustNotComeBack(t *testing.T) {
 	failure, _ := runCrashTests(t, func() Store { return &replayer{sound: newSound(), forgetsCuts: true} })
-	require.Contains(t, failure, "rule ReadBack: the log ends at 12, but the saved log ends at 9")
+	require.Contains(t, failure, "rule ReadBack: the log ends at index 12, but the saved log ends at index 9")
 	require.Contains(t, failure, "A record that a snapshot covers may have replaced later entries")
 	failure, _ = runCrashTests(t, func() Store { return &replayer{sound: newSound()} })
 	require.Empty(t, failure)

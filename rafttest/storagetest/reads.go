@@ -31,7 +31,8 @@ func (sp span) check(got []*raftpb.Entry, l entryLog) error {
 		}
 	}
 	if size := uint64(raftpb.EntriesSize(got)); len(got) > 1 && size > sp.maxBytes {
-		return fmt.Errorf("%v returns %d entries of %d bytes, by raftpb.EntriesSize", sp, len(got), size)
+		return fmt.Errorf("%v returns %d entries of %d bytes (by raftpb.EntriesSize), which exceeds maxBytes; only a single entry may",
+			sp, len(got), size)
 	}
 	return nil
 }
@@ -45,7 +46,8 @@ func (tr *trial) entries(sp span) (got []*raftpb.Entry) {
 			got = nil
 			return nil
 		case err != nil:
-			return fmt.Errorf("the log is [%d, %d], and %v fails: %w%s", tr.start+1, tr.saved.last(), sp, err, wantCompacted(sp.lo <= tr.start))
+			return fmt.Errorf("the log has the indexes %d to %d, and %v fails: %w%s",
+				tr.start+1, tr.saved.last(), sp, err, wantCompacted(sp.lo <= tr.start))
 		}
 		return sp.check(got, tr.saved.entryLog)
 	})
@@ -173,7 +175,7 @@ func testReturnedStays(tr *trial) {
 		for _, r := range results {
 			if err := r.check(r.got, r.log); err != nil {
 				tr.hint = "Copy the log before you overwrite entries, and use a new slice for each result."
-				tr.require(breach(rule.ReadOnlyData, "an earlier result has changed, as if %v", err))
+				tr.require(breach(rule.ReadOnlyData, "a slice that Entries returned earlier was modified by a later write: it now reads as if %v", err))
 			}
 		}
 	}

@@ -48,7 +48,7 @@ func (s saved) isOverwrite(c call) bool {
 // check requires that got has all the data. A loss breaks the rule lost.
 func (s saved) check(got state, lost rule.Rule) *rule.Finding {
 	if got.last() < s.last() {
-		return breach(lost, "the log ends at %d, but was saved up to %d", got.last(), s.last())
+		return breach(lost, "the log ends at index %d, but was saved up to index %d", got.last(), s.last())
 	}
 	if err := got.within(s.entryLog); err != nil {
 		return breach(lost, "%v", err)
@@ -79,18 +79,21 @@ func (s saved) afterTorn(w write, got state) (saved, *rule.Finding) {
 	commit := got.hard.GetCommit()
 	switch {
 	case got.last() < kept:
-		return s, breach(rule.WriteOrder, "the log ends at %d, but was saved up to %d: "+
-			"keep old data until its replacement is durable", got.last(), s.last())
+		return s, breach(rule.WriteOrder, "the log ends at index %d, but was saved up to index %d: keep old data until its replacement is durable",
+			got.last(), s.last())
 	case got.within(left.entryLog) != nil:
-		return s, breach(rule.WriteOrder, "the log is neither the old one nor a prefix of the new one: %v", got.within(next.entryLog))
+		return s, breach(rule.WriteOrder, "after an interrupted Save, the log is neither the old one nor a prefix of the new one: %v",
+			got.within(next.entryLog))
 	case w.snap != nil && got.snapIndex() == next.start && got.start < next.start:
-		return s, breach(rule.WriteOrder, "the snapshot at %d is stored, but the old log remains: finish replacing it when you open the store", next.start)
+		return s, breach(rule.WriteOrder, "the snapshot at index %d is stored, but the old log remains: "+
+			"finish replacing the log when you open the store", next.start)
 	case commit > got.last():
-		return s, breach(rule.WriteOrder, "the commit index is %d, but the log ends at %d", commit, got.last())
+		return s, breach(rule.WriteOrder, "the commit index is %d, but the log ends at index %d", commit, got.last())
 	case commit > max(s.hard.GetCommit(), got.start) && got.upTo(commit).within(next.entryLog) != nil:
-		return s, breach(rule.WriteOrder, "the commit index %d covers old entries, which this Save replaces", commit)
+		return s, breach(rule.WriteOrder, "after an interrupted Save, the new commit index %d is stored, "+
+			"but covers old entries that this Save should have replaced first", commit)
 	case !isBetween(got.hard, s.hard, next.hard):
-		return s, breach(rule.KeepAcknowledged, "InitialState returns %s, although %s was saved before: replace it atomically",
+		return s, breach(rule.KeepAcknowledged, "InitialState returns %s, although %s was saved before: replace the HardState atomically",
 			describeHardState(got.hard), describeHardState(s.hard))
 	}
 	left.entryLog = left.upTo(got.last())

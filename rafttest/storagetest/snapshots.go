@@ -75,13 +75,13 @@ func (s *snapshots) forgetUndone(got state, runsAhead bool) {
 
 // checkSnapshot requires a correct snapshot that covers the entries before the log.
 func (s saved) checkSnapshot(got state, lost rule.Rule) *rule.Finding {
-	const waited = "Run waits up to %v for the first snapshot that is late"
+	const waited = "Run waits up to %v for a snapshot that is made in the background"
 	index := got.snapIndex()
 	switch {
 	case !got.asked:
 		return nil
 	case index < s.start:
-		return breach(lost, "the snapshot at %d has replaced the log, but is lost ("+waited+")", s.start, longPatience)
+		return breach(lost, "the snapshot at index %d has replaced the log, but is lost ("+waited+")", s.start, longPatience)
 	case index < got.start:
 		return breach(rule.CompactBehindSnapshot, "entries %d-%d are neither in the log nor in the snapshot ("+waited+")",
 			index+1, got.start, longPatience)
@@ -96,21 +96,23 @@ func (s saved) checkSnapshot(got state, lost rule.Rule) *rule.Finding {
 	}
 	data := s.received.GetData()
 	if index == s.start && len(data) > 0 && !bytes.Equal(data, got.snap.GetData()) {
-		return breach(lost, "the snapshot at %d has the Data %s, but was saved with %s", index, briefData(got.snap.GetData()), briefData(data))
+		return breach(lost, "the snapshot at index %d has the Data %s, but was saved with %s",
+			index, briefData(got.snap.GetData()), briefData(data))
 	}
 	return nil
 }
 
 func (s saved) checkMetadata(got *raftpb.SnapshotMetadata, lost rule.Rule) *rule.Finding {
 	if got.Index > s.last() {
-		return breach(lost, "the snapshot at %d does not belong to this log", got.Index)
+		return breach(lost, "the snapshot at index %d is beyond the last saved entry, at index %d", got.Index, s.last())
 	}
 	if commit := max(s.hard.GetCommit(), s.start); got.Index > commit {
-		return breach(rule.SnapshotMatchesIndex, "the snapshot is at %d, but only the entries up to %d are committed", got.Index, commit)
+		return breach(rule.SnapshotMatchesIndex, "the snapshot is at index %d, but only the entries up to index %d are committed",
+			got.Index, commit)
 	}
 	want := &raftpb.SnapshotMetadata{Index: got.Index, Term: s.term(got.Index), ConfState: s.confAt(got.Index)}
 	if !sameSnapshot(want, got) && !s.isValid(got) {
-		return breach(rule.SnapshotMatchesIndex, "the snapshot has {%v}, instead of {%v}", got, want)
+		return breach(rule.SnapshotMatchesIndex, "the snapshot has the metadata {%v}, instead of {%v}", got, want)
 	}
 	return nil
 }
@@ -124,11 +126,11 @@ func (s saved) checkConfAtStart(got state) *rule.Finding {
 	case got.applied > 0 && got.applied >= got.start && sameConf(got.conf, s.confAt(got.applied)):
 	case got.snap == nil && s.givenAfter(0, got.conf): // only a state machine on disk has one without a snapshot
 	case got.applied > 0:
-		return breach(rule.SnapshotMatchesIndex, "InitialState returns the ConfState {%v}, which is neither that of the snapshot at %d, "+
-			"nor that of the applied index %d", got.conf, got.snapIndex(), got.applied)
+		return breach(rule.SnapshotMatchesIndex, "InitialState returns the ConfState {%v}, "+
+			"which is neither that of the snapshot at index %d, nor that of the applied index %d", got.conf, got.snapIndex(), got.applied)
 	default:
-		return breach(rule.SnapshotMatchesIndex, "InitialState returns the ConfState {%v}, but the snapshot at %d has {%v}\n"+
-			"  If the state machine is on disk and ahead of the snapshot, let the adapter implement raft.AppliedStorage.",
+		return breach(rule.SnapshotMatchesIndex, "InitialState returns the ConfState {%v}, but the snapshot at index %d has {%v}\n  "+
+			"If the state machine is on disk and ahead of the snapshot, let the adapter implement raft.AppliedStorage.",
 			got.conf, got.snapIndex(), ofSnapshot)
 	}
 	return nil

@@ -50,9 +50,9 @@ func (l entryLog) clone() entryLog {
 func (l entryLog) within(whole entryLog) error {
 	switch {
 	case l.start < whole.start:
-		return fmt.Errorf("the log begins at %d, but the snapshot at %d has replaced it", l.start+1, whole.start)
+		return fmt.Errorf("the log begins at index %d, but the snapshot at index %d has replaced those entries", l.start+1, whole.start)
 	case l.last() > whole.last():
-		return fmt.Errorf("the log ends at %d, but the saved log ends at %d", l.last(), whole.last())
+		return fmt.Errorf("the log ends at index %d, but the saved log ends at index %d", l.last(), whole.last())
 	case l.startTerm != whole.term(l.start):
 		return fmt.Errorf("entry %d has term %d, but was saved with term %d", l.start, l.startTerm, whole.term(l.start))
 	}
@@ -171,27 +171,28 @@ func readLogFrom(s Store, first uint64) (l entryLog, err error) {
 		return l, fmt.Errorf("LastIndex fails: %w", err)
 	}
 	if first == 0 || last+1 < first {
-		return l, fmt.Errorf("FirstIndex is %d, but LastIndex is %d", first, last)
+		return l, fmt.Errorf("FirstIndex is %d and LastIndex is %d, but FirstIndex must be from 1 to LastIndex+1", first, last)
 	}
 	l.start = first - 1
 	if l.startTerm, err = s.Term(l.start); err != nil {
-		return l, fmt.Errorf("FirstIndex is %d, but Term(%d) fails: %w", first, l.start, err)
+		return l, fmt.Errorf("FirstIndex is %d, so Term(%d) must succeed, but it fails: %w", first, l.start, err)
 	}
 	for l.last() < last {
 		lo := l.last() + 1
 		entries, err := s.Entries(lo, last+1, math.MaxUint64)
 		if err != nil {
-			return l, fmt.Errorf("the log is [%d, %d], but %v fails: %w", first, last, span{lo, last + 1, math.MaxUint64}, err)
+			return l, fmt.Errorf("the log has the indexes %d to %d, but %v fails: %w", first, last, span{lo, last + 1, math.MaxUint64}, err)
 		}
 		l.log = append(l.log, entries...)
 		if len(entries) == 0 || l.last() > last {
-			return l, fmt.Errorf("the log is [%d, %d], but %v returns %d entries", first, last, span{lo, last + 1, math.MaxUint64}, len(entries))
+			return l, fmt.Errorf("the log has the indexes %d to %d, but %v returns %d entries",
+				first, last, span{lo, last + 1, math.MaxUint64}, len(entries))
 		}
 	}
 	for i := first; i <= last; i++ {
 		term, err := s.Term(i)
 		if err != nil {
-			return l, fmt.Errorf("the log is [%d, %d], but Term(%d) fails: %w", first, last, i, err)
+			return l, fmt.Errorf("the log has the indexes %d to %d, but Term(%d) fails: %w", first, last, i, err)
 		}
 		if term != l.term(i) {
 			return l, fmt.Errorf("entry %d has term %d, but Term returns %d", i, l.term(i), term)

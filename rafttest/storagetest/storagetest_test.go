@@ -213,9 +213,9 @@ func (s *volatile) LosePower() (Store, error) {
 
 func TestStoreThatDoesNotSyncFails(t *testing.T) {
 	for want, s := range map[string]volatile{
-		"rule KeepAcknowledged: the log ends at 0":    {noSyncInSave: true},
-		"rule SyncAtStart: the log ends at 3":         {noSyncAtStart: true},
-		"rule KeepAcknowledged: InitialState returns": {forgetsCatchUp: true},
+		"rule KeepAcknowledged: the log ends at index 0": {noSyncInSave: true},
+		"rule SyncAtStart: the log ends at index 3":      {noSyncAtStart: true},
+		"rule KeepAcknowledged: InitialState returns":    {forgetsCatchUp: true},
 	} {
 		failure, _ := runCrashTests(t, s.open)
 		require.Contains(t, failure, want)
@@ -256,17 +256,17 @@ func TestBrokenStoreFails(t *testing.T) {
 	}{
 		{func() Store { return endsLate{newSound()} }, true, testRanges, "Entries(1, 2, no limit) returns entries 1-2"},
 		{func() Store { return returnsNone{newSound()} }, true, testAtLeastOne, "Entries(1, 4, 0) returns no entries"},
-		{func() Store { return countsDataOnly{newSound()} }, true, testLimit, "bytes, by raftpb.EntriesSize"},
+		{func() Store { return countsDataOnly{newSound()} }, true, testLimit, "bytes (by raftpb.EntriesSize), which exceeds maxBytes"},
 		{func() Store { return confusesErrors{newSound()} }, true, testCompact, "the error must be raft.ErrCompacted"},
-		{func() Store { return forgetsTerm{newSound()} }, true, testCompact, "FirstIndex is 15, but Term(14) fails"},
-		{func() Store { return forgetsTerm{newSound()} }, false, testSnapshotBeyond, "Term(1000) fails"},
-		{func() Store { return keepsSuffix{newSound()} }, true, testReplace, "rule ReadBack: the log ends at 6, but the saved log ends at 4"},
+		{func() Store { return forgetsTerm{newSound()} }, true, testCompact, "FirstIndex is 15, so Term(14) must succeed, but it fails"},
+		{func() Store { return forgetsTerm{newSound()} }, false, testSnapshotBeyond, "Term(1000) must succeed, but it fails"},
+		{func() Store { return keepsSuffix{newSound()} }, true, testReplace, "rule ReadBack: the log ends at index 6, but the saved log ends at index 4"},
 		{func() Store { return forgetsIncarnation{newSound()} }, true, testHardState, "Incarnation:0"},
-		{func() Store { return keepsLogBehindSnapshot{newSound()} }, true, testSnapshotDiscardsLog, "the log ends at 10"},
+		{func() Store { return keepsLogBehindSnapshot{newSound()} }, true, testSnapshotDiscardsLog, "the log ends at index 10"},
 		{func() Store { return reusesSlices{newSound(), new([64]*raftpb.Entry)} }, false, testReturnedStays, "rule ReadOnlyData"},
-		{func() Store { return forgetsOnCrash{newSound()} }, true, testReopen, "rule KeepAcknowledged: the log ends at 0"},
+		{func() Store { return forgetsOnCrash{newSound()} }, true, testReopen, "rule KeepAcknowledged: the log ends at index 0"},
 		{func() Store { return compactsVote{newSound(), new(bool)} }, true, testReopen, "InitialState returns {Term:0 Vote:0"},
-		{func() Store { return staleLastIndex{newSound(), new(uint64)} }, true, testSnapshotDiscardsLog, "the log is [6, 10]"},
+		{func() Store { return staleLastIndex{newSound(), new(uint64)} }, true, testSnapshotDiscardsLog, "the log has the indexes 6 to 10"},
 		{func() Store { return panicsBeyondLog{newSound()} }, false, testLateReads, "panic in storagetest_test.go"},
 		{func() Store { return panicsBeyondLog{newSound()} }, false, testLateReads, "BackgroundFetch"},
 		{func() Store { return zeroTerm{newSound()} }, true, testCompact, "Term(13) returns (0, <nil>)"},

@@ -106,7 +106,7 @@ func (tr *trial) invoke(c call) {
 	}
 	tr.must(broken, func() error {
 		if err := c.invoke(tr.store); err != nil {
-			return fmt.Errorf("a valid call fails: %w", err)
+			return fmt.Errorf("the store returns an error for a valid call: %w", err)
 		}
 		return nil
 	})
@@ -140,7 +140,7 @@ func (tr *trial) crash(kind crashKind) {
 	got := tr.reopen(kind, tr.lost)
 	// After a power failure or a torn write, surplus entries point to a missing sync or repair instead.
 	if kind == kill && tr.lost == rule.KeepAcknowledged && got.extends(tr.saved.entryLog) {
-		tr.require(breach(rule.ReadBack, "the log ends at %d, but the saved log ends at %d: remove replaced entries from the disk too",
+		tr.require(breach(rule.ReadBack, "the log ends at index %d, but the saved log ends at index %d: remove replaced entries from the disk too",
 			got.last(), tr.saved.last()))
 	}
 	tr.require(tr.saved.check(got, tr.lost))
@@ -270,7 +270,7 @@ func (tr *trial) checkStateMachine(got state) {
 	// The adapter chooses the data of CreateSnapshot, perhaps anew each time. So only a lost end counts.
 	data := got.snap.GetData()
 	if had := tr.createdData[index]; index > tr.saved.start && len(data) < len(had) && bytes.HasPrefix(had, data) {
-		tr.require(breach(tr.lost, "the snapshot at %d has the Data %s, but was created with %s", index, briefData(data), briefData(had)))
+		tr.require(breach(tr.lost, "the snapshot at index %d has the Data %s, but was created with %s", index, briefData(data), briefData(had)))
 	}
 	if commit := max(got.hard.GetCommit(), got.start); got.applied > commit {
 		tr.require(breach(rule.WriteOrder, "AppliedIndex is %d, but the commit index is only %d", got.applied, commit))
@@ -287,7 +287,7 @@ func (tr *trial) require(f *rule.Finding) {
 	if f != nil {
 		if tr.ignoredError {
 			finding, _, _ := strings.Cut(f.Text, "\n") // its own advice does not apply
-			f = breach(rule.CheckDiskErrors, "no call has returned the error of a failed step, but %s", finding)
+			f = breach(rule.CheckDiskErrors, "a disk operation has failed, but no call has returned its error, and now %s", finding)
 		}
 		if tr.hint != "" {
 			f.Text += "\n  " + tr.hint
@@ -311,7 +311,7 @@ func (tr *trial) must(broken rule.Rule, f func() error) {
 func (tr *trial) close() {
 	if c, ok := tr.store.(io.Closer); ok {
 		if err := catch(c.Close); err != nil {
-			tr.t.Errorf("Close fails: %v", err)
+			tr.t.Errorf("the store's Close fails: %v", err)
 		}
 	}
 }

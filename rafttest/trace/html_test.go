@@ -78,7 +78,7 @@ func TestPageKeepsLargeIDs(t *testing.T) {
 
 func TestPageErrors(t *testing.T) {
 	assert.ErrorIs(t, WriteHTML(brokenWriter{}, small()), errBroken)
-	assert.ErrorContains(t, WriteHTML(&strings.Builder{}, &Trace{Members: []uint64{0}}), "no member has the id 0")
+	assert.ErrorContains(t, WriteHTML(&strings.Builder{}, &Trace{Members: []uint64{0}}), "Members must not contain the id 0")
 }
 
 // The source of the page has the same size limits as the Go code.

@@ -175,10 +175,10 @@ type Cell struct {
 // and when read, so a page or program that shows a trace can rely on its numbers.
 func (t *Trace) Check() error {
 	if !slices.IsSorted(t.Members) || len(slices.Compact(slices.Clone(t.Members))) != len(t.Members) {
-		return fmt.Errorf("trace: members %v are not ascending", t.Members)
+		return fmt.Errorf("trace: Members %v must be in ascending order, without duplicates", t.Members)
 	}
 	if slices.Contains(t.Members, 0) {
-		return fmt.Errorf("trace: no member has the id 0")
+		return fmt.Errorf("trace: Members must not contain the id 0")
 	}
 	for i, e := range t.Events {
 		if err := t.checkEvent(e); err != nil {
@@ -201,7 +201,7 @@ func (t *Trace) Check() error {
 
 func (t *Trace) checkEvent(e Event) error {
 	if e.Member == 0 && e.State != nil {
-		return fmt.Errorf("it has a state, but no member")
+		return fmt.Errorf("State is set, so Member must not be 0")
 	}
 	return cmp.Or(t.checkMembers(given(e.Member)...), t.checkNumbers(given(e.Message)...), t.checkNumbers(e.Sent...))
 }
@@ -212,7 +212,7 @@ func (t *Trace) checkMessage(m Message) error {
 	case err != nil || m.EndAt == -1:
 		return err
 	case m.EndAt < m.SentAt:
-		return fmt.Errorf("it ended at event %d, before it was sent at %d", m.EndAt, m.SentAt)
+		return fmt.Errorf("EndAt (event %d) must not be before SentAt (event %d)", m.EndAt, m.SentAt)
 	default:
 		return t.checkPlace(m.EndAt)
 	}
@@ -246,7 +246,7 @@ func (t *Trace) checkMembers(ids ...uint64) error {
 func (t *Trace) checkNumbers(numbers ...int) error {
 	for _, number := range numbers {
 		if number < 1 || number > len(t.Messages) {
-			return fmt.Errorf("there is no message %d, there are %d", number, len(t.Messages))
+			return fmt.Errorf("message %d does not exist: the trace has %d messages, numbered from 1", number, len(t.Messages))
 		}
 	}
 	return nil
@@ -254,7 +254,7 @@ func (t *Trace) checkNumbers(numbers ...int) error {
 
 func (t *Trace) checkPlace(place int) error {
 	if place < 0 || place >= len(t.Events) {
-		return fmt.Errorf("there is no event %d, there are %d", place, len(t.Events))
+		return fmt.Errorf("event %d does not exist: the trace has %d events, numbered from 0", place, len(t.Events))
 	}
 	return nil
 }

@@ -56,10 +56,10 @@ const (
 	cleared    phase = "after Commit(0)"
 	restoring  phase = "after Commit(0) and At"
 	restored   phase = "between Restore and Commit"
-	failed     phase = "after the machine has failed"
-	damaged    phase = "after damage"
-	replacing  phase = "after damage and At"
-	closed     phase = "after the member is done"
+	failed     phase = "after the state machine has failed"
+	damaged    phase = "after corruption"
+	replacing  phase = "after corruption and At"
+	closed     phase = "after the member has stopped"
 )
 
 // order gives for each phase the calls that may begin, and the phases that they lead to.
@@ -111,14 +111,14 @@ func (c *Checker) Begin(call Call) {
 	defer c.mu.Unlock()
 	for _, other := range c.running {
 		if !slices.Contains(beside[call], other) {
-			c.report(fmt.Errorf("%s runs beside %s", call, other))
+			c.report(fmt.Errorf("%s runs concurrently with %s", call, other))
 		}
 	}
 	c.running = append(c.running, call)
 	if next, allowed := c.order[c.phase][call]; allowed {
 		c.phase = next
 	} else {
-		c.report(fmt.Errorf("%s comes %s", call, c.phase))
+		c.report(fmt.Errorf("%s is called %s", call, c.phase))
 	}
 }
 
@@ -173,7 +173,7 @@ func (c *Checker) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, call := range c.running {
-		c.report(fmt.Errorf("the member is done, but %s was not called or has not returned", call))
+		c.report(fmt.Errorf("the member has stopped, but %s was not called or has not returned", call))
 	}
 	c.phase = closed
 }

@@ -114,7 +114,7 @@ func (r *lineReader) word() string {
 	if colon := strings.Index(r.rest[:end], `:"`); colon >= 0 {
 		quoted, err := strconv.QuotedPrefix(r.rest[colon+1:])
 		if err != nil {
-			r.fail("a quoted text does not end")
+			r.fail("a quoted string has no closing quote")
 		}
 		end = colon + 1 + max(len(quoted), 1)
 	}
@@ -134,7 +134,7 @@ func (r *lineReader) number(text string) uint64 {
 func (r *lineReader) text(quoted string) string {
 	s, err := strconv.Unquote(quoted)
 	if err != nil {
-		r.fail("%s is not a quoted text", quoted)
+		r.fail("%s is not a valid quoted string", quoted)
 	}
 	return s
 }
@@ -143,7 +143,7 @@ func (r *lineReader) text(quoted string) string {
 func (r *lineReader) pair(text, sep string) (left, right uint64) {
 	a, b, found := strings.Cut(text, sep)
 	if !found {
-		r.fail("%q is not two numbers with %s between them", text, sep)
+		r.fail("%q must be two numbers separated by %q", text, sep)
 	}
 	return r.number(a), r.number(b)
 }
@@ -155,7 +155,7 @@ func ParseAction(line string) (Action, error) {
 	name := r.word()
 	kind := slices.Index(actionNames[:], name)
 	if kind < 1 {
-		return a, fmt.Errorf("there is no action %q", name)
+		return a, fmt.Errorf("unknown action %q", name)
 	}
 	a.Kind = ActionKind(kind)
 	switch a.Kind {
@@ -190,7 +190,7 @@ func (r *lineReader) action(a *Action) {
 		case "n":
 			a.N = r.number(value)
 			if a.N > mostN {
-				r.fail("%d is more than %d", a.N, mostN)
+				r.fail("argument n (%d) must be at most %d", a.N, mostN)
 			}
 		case "op":
 			client, number := r.pair(value, "/")
@@ -199,13 +199,13 @@ func (r *lineReader) action(a *Action) {
 		case "data":
 			data, hasData = r.text(value), true
 		default:
-			r.fail("the action has no argument %q", word)
+			r.fail("unknown argument %q of the action", word)
 		}
 	}
 	if hasData {
 		a.Data = append(op.AppendTo(nil), data...)
 	} else if a.Kind == ActPropose || a.Kind == ActRead {
-		r.fail("op or data is missing")
+		r.fail("a proposal or a read needs the argument op or data")
 	}
 }
 
@@ -214,7 +214,7 @@ func (r *lineReader) message(s *Selector) {
 	name := r.word()
 	t, known := raftpb.MessageType_value[name]
 	if !known {
-		r.fail("there is no message %q", name)
+		r.fail("unknown message type %q", name)
 	}
 	s.Type = raftpb.MessageType(t)
 	for word := r.word(); word != "" && r.err == nil; word = r.word() {
@@ -237,7 +237,7 @@ func (r *lineReader) message(s *Selector) {
 		case "digest":
 			s.Digest = uint32(r.number(value))
 		default:
-			r.fail("a message has no field %q", word)
+			r.fail("unknown message field %q", word)
 		}
 	}
 }
@@ -246,14 +246,14 @@ func (r *lineReader) change() *raftpb.ConfChangeV2 {
 	word := r.word()
 	t := slices.Index(transitionWords[:], word)
 	if t < 0 {
-		r.fail("%q is not a transition", word)
+		r.fail("unknown transition %q of a configuration change: must be one of %q", word, transitionWords)
 		return nil
 	}
 	cc := &raftpb.ConfChangeV2{Transition: raftpb.ConfChangeTransition(t)}
 	for word := r.word(); word != "" && r.err == nil; word = r.word() {
 		i := slices.Index(changeSigns[:], word[0])
 		if i < 0 {
-			r.fail("%q is not a change", word)
+			r.fail("invalid configuration change %q: must be one of the signs %q and a member ID", word, changeSigns[:])
 			break
 		}
 		cc.Changes = append(cc.Changes, &raftpb.ConfChangeSingle{

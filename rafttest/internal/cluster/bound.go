@@ -76,7 +76,8 @@ func (c *Cluster) checkBoundTerm(m *Member, e *raftpb.Entry) {
 	}
 	c.Mark(marks.BoundProposalsChecked)
 	if e.GetTerm() != term {
-		c.broken(BoundProposals, m, "entry %d of term %d holds a proposal for term %d only", e.GetIndex(), e.GetTerm(), term).at(m, e.GetIndex())
+		c.broken(BoundProposals, m, "appends a proposal at index %d in term %d, but the proposal is valid only in term %d",
+			e.GetIndex(), e.GetTerm(), term).at(m, e.GetIndex())
 	}
 }
 
@@ -87,7 +88,8 @@ func (c *Cluster) checkBoundTerm(m *Member, e *raftpb.Entry) {
 func (c *Cluster) settleBound(m *Member, e *raftpb.Entry) {
 	op, _, ok := c.Truth.boundTo(e)
 	if ok && c.Truth.lost[op] {
-		c.broken(BoundProposals, m, "it applies a proposal at %d that was already known to be lost", e.GetIndex()).at(m, e.GetIndex())
+		c.broken(BoundProposals, m, "applies the proposal at index %d, although it was already reported as lost",
+			e.GetIndex()).at(m, e.GetIndex())
 	}
 	m.bound = slices.DeleteFunc(m.bound, func(b bound) bool {
 		switch {

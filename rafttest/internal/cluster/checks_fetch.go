@@ -20,9 +20,10 @@ func (c *Cluster) checkOwnReads(m *Member) {
 	c.Mark(marks.BackgroundFetchesChecked)
 	switch {
 	case read.snapshot:
-		c.broken(BackgroundFetches, m, "it reads its snapshot itself, instead of fetching it")
+		c.broken(BackgroundFetches, m, "calls Storage.Snapshot itself, but with BackgroundFetch it must request a Fetch")
 	case read.lowest > 0:
-		c.broken(BackgroundFetches, m, "it reads the entries from %d on itself, instead of fetching them", read.lowest).at(m, read.lowest)
+		c.broken(BackgroundFetches, m, "calls Storage.Entries itself, from index %d on, but with BackgroundFetch it must request a Fetch",
+			read.lowest).at(m, read.lowest)
 	}
 }
 
@@ -32,10 +33,10 @@ func (c *Cluster) checkFetch(m *Member, f raft.Fetch) {
 		return o.For == f.For && o.Term == f.Term && o.Epoch == f.Epoch && (f.For != raft.None || o.Lo == f.Lo)
 	})
 	if repeated {
-		c.broken(Limits, m, "it fetches %s, while an earlier fetch for the same purpose is open", describeFetch(f))
+		c.broken(Limits, m, "requests a second Fetch of %s, before the first one has finished", describeFetch(f))
 	}
 	if most := c.Setup.MaxCommittedSizePerReady; f.For == raft.None && most > 0 && f.MaxBytes > most {
-		c.broken(Limits, m, "it fetches %d bytes to apply; MaxCommittedSizePerReady is %d", f.MaxBytes, most)
+		c.broken(Limits, m, "requests a Fetch of %d bytes to apply, which exceeds MaxCommittedSizePerReady (%d)", f.MaxBytes, most)
 	}
 	pr, found := m.progressOf(f.For)
 	if !found || f.Hi == 0 {
@@ -46,8 +47,8 @@ func (c *Cluster) checkFetch(m *Member, f raft.Fetch) {
 	tooMany := uint64(pr.Inflight)+appends > uint64(limits.MaxInflightMsgs)
 	tooLarge := appends > 1 && pr.InflightBytes+f.MaxBytes > limits.MaxInflightBytes
 	if tooMany || tooLarge {
-		c.broken(Limits, m, "it fetches %d bytes for %d, which has not acknowledged %d earlier appends of %d bytes", f.MaxBytes, f.For,
-			pr.Inflight, pr.InflightBytes)
+		c.broken(Limits, m, "requests a Fetch of %d bytes for member %d, which already has %d appends (%d bytes) in flight; "+
+			"together they exceed MaxInflightMsgs or MaxInflightBytes", f.MaxBytes, f.For, pr.Inflight, pr.InflightBytes)
 	}
 }
 
@@ -56,8 +57,8 @@ func (c *Cluster) checkFetch(m *Member, f raft.Fetch) {
 func (c *Cluster) checkFetchedAppend(m *Member, msg *raftpb.Message) {
 	for _, e := range msg.Entries {
 		if term, err := m.Node.Term(e.GetIndex()); err == nil && term != e.GetTerm() {
-			c.brokenBy(LogMatching, m, msg, "it sends entry %d with term %d, but in its log the entry has term %d", e.GetIndex(), e.GetTerm(),
-				term).at(m, e.GetIndex())
+			c.brokenBy(LogMatching, m, msg, "sends an outdated entry from a Fetch: index %d has term %d in the message, but term %d in its log",
+				e.GetIndex(), e.GetTerm(), term).at(m, e.GetIndex())
 		}
 	}
 }

@@ -24,8 +24,8 @@ func (c *Cluster) checkApplyLimit(m *Member, ents []*raftpb.Entry) {
 	alreadyFull := waits >= most
 	overfills := len(ents) > 1 && waits+size > most // a single entry may exceed the limit
 	if alreadyFull || overfills {
-		c.broken(Limits, m, "Ready returns %d committed entries of %d bytes, with %d bytes of earlier ones not applied yet; MaxCommittedSizePerReady is %d",
-			len(ents), size, waits, most)
+		c.broken(Limits, m, "returns a Ready with %d committed entries (%d bytes) while %d earlier bytes are not applied yet, "+
+			"which exceeds MaxCommittedSizePerReady (%d)", len(ents), size, waits, most)
 	}
 }
 
@@ -55,7 +55,7 @@ func (m *Member) pendingReads() (waits int) {
 // checkPendingReads checks that at most MaxPendingReads reads wait for an index.
 func (c *Cluster) checkPendingReads(m *Member) {
 	if waits, most := m.pendingReads(), c.Setup.MaxPendingReads; most > 0 && waits > most {
-		c.broken(Limits, m, "%d reads wait for an index; MaxPendingReads is %d", waits, most)
+		c.broken(Limits, m, "has %d pending reads, which exceeds MaxPendingReads (%d)", waits, most)
 	}
 }
 
@@ -64,8 +64,8 @@ func (c *Cluster) checkNoProposals(m *Member, s, was *raft.BasicStatus) {
 	sameOffice := was.RaftState == raft.StateLeader && was.Term == s.Term
 	sameTransfer := was.LeadTransferee != raft.None && s.LeadTransferee == was.LeadTransferee
 	if sameOffice && sameTransfer && s.LastIndex > was.LastIndex {
-		c.broken(TransferHoldsProposals, m, "its log grows to %d while leadership is being transferred to %d", s.LastIndex,
-			s.LeadTransferee)
+		c.broken(TransferHoldsProposals, m, "appends entries up to index %d during a leadership transfer to member %d; "+
+			"the log must not grow during a transfer", s.LastIndex, s.LeadTransferee)
 	}
 }
 
@@ -111,7 +111,8 @@ func (c *Cluster) checkWindow(m *Member, msg *raftpb.Message) {
 		*w = window{term: msg.Term, epoch: msg.Epoch, sent: w.sent[:0]}
 	}
 	if w.quiet && msg.Index < w.last {
-		c.brokenBy(Limits, m, msg, "it sends the entries after index %d to %d again, although they may still be on their way", msg.Index, msg.To)
+		c.brokenBy(Limits, m, msg, "resends the entries after index %d to member %d, although they are still in flight and no loss was reported",
+			msg.Index, msg.To)
 	}
 	if w.last != msg.Index {
 		w.giveUp()
@@ -120,8 +121,8 @@ func (c *Cluster) checkWindow(m *Member, msg *raftpb.Message) {
 	fullByCount := n >= limits.MaxInflightMsgs
 	fullByBytes := n > 0 && w.bytes >= limits.MaxInflightBytes
 	if fullByCount || fullByBytes {
-		c.brokenBy(Limits, m, msg, "it sends %d entries after index %d to %d, which has not acknowledged %d earlier appends of %d bytes", len(msg.Entries),
-			msg.Index, msg.To, n, w.bytes)
+		c.brokenBy(Limits, m, msg, "sends %d entries after index %d to member %d, although its %d appends in flight (%d bytes) already reach "+
+			"MaxInflightMsgs or MaxInflightBytes", len(msg.Entries), msg.Index, msg.To, n, w.bytes)
 	}
 	size := uint64(raftpb.EntriesSize(msg.Entries))
 	w.last = msg.Index + uint64(len(msg.Entries))
@@ -159,8 +160,8 @@ func (c *Cluster) checkUnsent(m *Member, s *raft.BasicStatus) {
 		case n > max(limits.MaxInflightMsgs/2, promptAppends):
 			c.Mark(marks.EntriesGathered)
 		default:
-			c.broken(Limits, m, "it holds the entries after index %d back from %d, with only %d appends in flight; MaxInflightMsgs is %d",
-				w.last, id, n, limits.MaxInflightMsgs)
+			c.broken(Limits, m, "does not send the entries after index %d to member %d, "+
+				"although only %d appends are in flight and MaxInflightMsgs is %d", w.last, id, n, limits.MaxInflightMsgs)
 		}
 	}
 }

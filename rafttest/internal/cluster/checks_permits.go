@@ -16,8 +16,8 @@ func (c *Cluster) checkFollowerCommit(m *Member, s *raft.BasicStatus, first uint
 	changes := c.Truth.changes
 	includesChange := len(changes) > 0 && changes[len(changes)-1] >= first
 	if includesChange || term != s.Term {
-		c.broken(LeaderCompleteness, m, "as a follower in term %d, it is the first to commit entries %d to %d, which are not all commands of that term",
-			s.Term, first, s.Commit).at(m, s.Commit)
+		c.broken(LeaderCompleteness, m, "is a follower in term %d and commits indexes %d to %d before its leader; "+
+			"FollowerCommit allows that only for commands of the current term", s.Term, first, s.Commit).at(m, s.Commit)
 	}
 	if config == nil {
 		return
@@ -27,8 +27,8 @@ func (c *Cluster) checkFollowerCommit(m *Member, s *raft.BasicStatus, first uint
 		return f != nil && f.Disk.holds(s.Commit, term)
 	}
 	if half, holders := minority(config.State, holdsEntry); half != nil {
-		c.broken(CommittedIsDurable, m, "as a follower, it is the first to commit entry %d of term %d, but only %d of the voters %v have it on disk",
-			s.Commit, term, holders, half).at(m, s.Commit)
+		c.broken(CommittedIsDurable, m, "is a follower and commits index %d (term %d) before its leader, "+
+			"but only %d of the voters %v have that entry on disk, which is not a majority", s.Commit, term, holders, half).at(m, s.Commit)
 	}
 }
 
@@ -39,6 +39,7 @@ func (c *Cluster) checkPermit(m *Member, msg *raftpb.Message) {
 		return
 	}
 	if term, _ := m.Node.Term(msg.Index); term != msg.Term {
-		c.brokenBy(StateMachineSafety, m, msg, "it commits by a permit for entry %d of term %d, which it lacks", msg.Index, msg.Term)
+		c.brokenBy(StateMachineSafety, m, msg, "advances its commit index on the leader's FollowerCommit permission for index %d (term %d), "+
+			"although its log lacks that entry", msg.Index, msg.Term)
 	}
 }

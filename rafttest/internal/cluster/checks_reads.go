@@ -62,7 +62,7 @@ func (c *Cluster) checkReadConfirmed(m *Member, msg *raftpb.Message) {
 		return leaderOrReader || *at(&cs.last, id) > arrived.count
 	}
 	if half, confirmed := minority(m.Config, hasConfirmed); half != nil {
-		c.brokenBy(ReadsAreConfirmed, m, msg, "it answers a read of %d, but of the voters %v, only %d have confirmed that it leads", msg.To,
-			half, confirmed)
+		c.brokenBy(ReadsAreConfirmed, m, msg, "responds to a read request of member %d before a majority has confirmed its leadership: "+
+			"of the voters %v, only %d have", msg.To, half, confirmed)
 	}
 }

@@ -15,10 +15,11 @@ func (c *Cluster) checkReady(m *Member, rd *raft.Ready) {
 	h := rd.HardState
 	newTermOrVote := h != nil && (h.Term != m.seen.hard.GetTerm() || h.Vote != m.seen.hard.GetVote())
 	if newTermOrVote && !rd.MustSync {
-		c.broken(PromisesAreDurable, m, "Ready returns a new term or vote, term %d and vote %d, without MustSync", h.Term, h.Vote)
+		c.broken(PromisesAreDurable, m, "returns a Ready that changes its term or vote (term %d, vote for member %d), but does not set MustSync",
+			h.Term, h.Vote)
 	}
 	if !rd.MustSync && (len(rd.Entries) > 0 || rd.Snapshot != nil) {
-		c.broken(PromisesAreDurable, m, "Ready returns entries or a snapshot without MustSync")
+		c.broken(PromisesAreDurable, m, "returns a Ready with entries or a snapshot, but does not set MustSync")
 	}
 	if rd.HardState != nil {
 		m.seen.hard = rd.HardState
@@ -35,10 +36,11 @@ func (c *Cluster) checkEntriesToApply(m *Member, rd *raft.Ready) {
 	for _, e := range rd.CommittedEntries {
 		switch {
 		case e.GetIndex() != m.seen.applyingIndex+1:
-			c.broken(StateMachineSafety, m, "Ready returns entry %d to be applied after entry %d", e.GetIndex(), m.seen.applyingIndex)
+			c.broken(StateMachineSafety, m, "returns a Ready that applies index %d right after index %d; committed entries must be consecutive",
+				e.GetIndex(), m.seen.applyingIndex)
 		case !m.Disk.holds(e.GetIndex(), e.GetTerm()):
-			c.broken(CommittedIsDurable, m, "Ready returns entry %d of term %d to be applied, but the entry is not on the member's disk", e.GetIndex(),
-				e.GetTerm()).at(m, e.GetIndex())
+			c.broken(CommittedIsDurable, m, "returns a Ready that applies index %d (term %d), but that entry is not on its disk yet",
+				e.GetIndex(), e.GetTerm()).at(m, e.GetIndex())
 		}
 		m.seen.applyingIndex = e.GetIndex()
 		if e.GetType() != raftpb.EntryNormal {
@@ -57,14 +59,17 @@ func (c *Cluster) checkEntries(m *Member, ents []*raftpb.Entry) {
 	}
 	for i, e := range ents {
 		if i > 0 && e.GetIndex() != ents[i-1].GetIndex()+1 {
-			c.broken(LogMatching, m, "Ready returns entry %d to be written after entry %d", e.GetIndex(), ents[i-1].GetIndex())
+			c.broken(LogMatching, m, "returns a Ready that writes index %d right after index %d; entries must be consecutive",
+				e.GetIndex(), ents[i-1].GetIndex())
 		}
 		if e.GetTerm() < prev {
-			c.broken(LogMatching, m, "Ready returns entry %d of term %d to be written after an entry of term %d", e.GetIndex(), e.GetTerm(), prev)
+			c.broken(LogMatching, m, "returns a Ready that writes index %d with term %d after an entry of term %d; terms in a log must never decrease",
+				e.GetIndex(), e.GetTerm(), prev)
 		}
 		c.checkBoundTerm(m, e)
 		if other, contradicts := c.Truth.note(e, prev); contradicts {
-			c.broken(LogMatching, m, "two entries have index %d and term %d: %q after an entry of term %d, and %q after an entry of term %d",
+			c.broken(LogMatching, m, "writes an entry at index %d and term %d that conflicts with an earlier one: "+
+				"%q after an entry of term %d, instead of %q after an entry of term %d",
 				e.GetIndex(), e.GetTerm(), e.GetData(), prev, other.entry.GetData(), other.prevTerm).at(m, e.GetIndex())
 		}
 		if e.GetType() != raftpb.EntryNormal {
@@ -82,7 +87,8 @@ func (c *Cluster) checkOneChange(m *Member, e *raftpb.Entry) {
 	}
 	for i := s.Applied + 1; i < e.GetIndex(); i++ {
 		if term, err := m.Node.Term(i); err == nil && c.Truth.changesConfig(i, term) {
-			c.broken(ConfigurationSafety, m, "it proposes the configuration change at %d before it has applied the one at %d", e.GetIndex(), i).at(m, i, e.GetIndex())
+			c.broken(ConfigurationSafety, m, "proposes a configuration change at index %d before it has applied the one at index %d; "+
+				"only one change may be pending", e.GetIndex(), i).at(m, i, e.GetIndex())
 		}
 	}
 }
@@ -103,7 +109,8 @@ func (c *Cluster) checkSent(m *Member, msg *raftpb.Message) {
 		}
 	case raftpb.MsgTransferLeader:
 		if !m.timing.transferRequested(msg.From) {
-			c.brokenBy(TransfersSucceed, m, msg, "it asks %d to transfer leadership to %d, but no caller has requested that", msg.To, msg.From)
+			c.brokenBy(TransfersSucceed, m, msg, "asks member %d to transfer leadership to member %d, but no caller has requested that",
+				msg.To, msg.From)
 		}
 		return
 	case raftpb.MsgPreVoteResp:
@@ -117,18 +124,20 @@ func (c *Cluster) checkSent(m *Member, msg *raftpb.Message) {
 	}
 	c.Mark(marks.PromisesAreDurableChecked)
 	if msg.Term > d.DurableTerm() {
-		c.brokenBy(PromisesAreDurable, m, msg, "it sends %v of term %d, but the term on its disk is %d", msg.Type, msg.Term, d.DurableTerm())
+		c.brokenBy(PromisesAreDurable, m, msg, "sends %v in term %d before that term is durable: its disk has term %d",
+			msg.Type, msg.Term, d.DurableTerm())
 	}
 	switch msg.Type {
 	case raftpb.MsgVote:
 		if d.vote() != m.ID {
-			c.brokenBy(PromisesAreDurable, m, msg, "it campaigns in term %d, but the vote on its disk is %d", msg.Term, d.vote())
+			c.brokenBy(PromisesAreDurable, m, msg, "requests votes in term %d before its vote for itself is durable: "+
+				"its disk has a vote for member %d", msg.Term, d.vote())
 		}
 		c.noteVote(m, msg, m.ID)
 	case raftpb.MsgVoteResp:
 		if !msg.Reject && (d.vote() != msg.To || d.DurableTerm() != msg.Term) {
-			c.brokenBy(PromisesAreDurable, m, msg, "it votes for %d in term %d, but on its disk are vote %d and term %d", msg.To,
-				msg.Term, d.vote(), d.DurableTerm())
+			c.brokenBy(PromisesAreDurable, m, msg, "grants member %d its vote in term %d before that vote is durable: "+
+				"its disk has a vote for member %d in term %d", msg.To, msg.Term, d.vote(), d.DurableTerm())
 		}
 		if !msg.Reject {
 			c.noteVote(m, msg, msg.To)
@@ -169,7 +178,8 @@ func (c *Cluster) brokenBy(rule Rule, m *Member, msg *raftpb.Message, format str
 func (c *Cluster) checkAck(m *Member, msg *raftpb.Message) {
 	m.acknowledged(msg, c.epochOfAck(msg))
 	if msg.Index > m.Disk.Last() {
-		c.brokenBy(MatchTruth, m, msg, "it acknowledges entry %d to %d, but the log on its disk ends at %d", msg.Index, msg.To, m.Disk.Last()).at(m, msg.Index)
+		c.brokenBy(MatchTruth, m, msg, "acknowledges index %d to member %d, but the log on its disk ends at index %d",
+			msg.Index, msg.To, m.Disk.Last()).at(m, msg.Index)
 		return
 	}
 	lead := c.Member(msg.To)
@@ -181,10 +191,11 @@ func (c *Cluster) checkAck(m *Member, msg *raftpb.Message) {
 	theirs, err := lead.Node.Term(msg.Index)
 	switch {
 	case msg.Index > lead.seen.status.LastIndex:
-		c.brokenBy(MatchTruth, m, msg, "it acknowledges entry %d to %d, but the log of that leader ends at %d", msg.Index, msg.To, lead.seen.status.LastIndex)
+		c.brokenBy(MatchTruth, m, msg, "acknowledges index %d to member %d, but the log of that leader ends at index %d",
+			msg.Index, msg.To, lead.seen.status.LastIndex)
 	case known && err == nil && mine != theirs:
-		v := c.brokenBy(MatchTruth, m, msg, "it acknowledges entry %d to %d, but has it with term %d, and the leader with term %d", msg.Index,
-			msg.To, mine, theirs)
+		v := c.brokenBy(MatchTruth, m, msg, "acknowledges index %d to member %d, but its entry there has term %d, and the leader's has term %d",
+			msg.Index, msg.To, mine, theirs)
 		v.Cells = []Cell{{Member: m.ID, Index: msg.Index}, {Member: lead.ID, Index: msg.Index}}
 	}
 }
@@ -192,19 +203,21 @@ func (c *Cluster) checkAck(m *Member, msg *raftpb.Message) {
 // checkAppend checks that an append is a part of the leader's log, and respects the limits.
 func (c *Cluster) checkAppend(m *Member, msg *raftpb.Message) {
 	if term, err := m.Node.Term(msg.Index); err == nil && term != msg.LogTerm {
-		c.brokenBy(LogMatching, m, msg, "it sends an append with prevLogIndex %d and prevLogTerm %d, but that entry has term %d", msg.Index, msg.LogTerm, term)
+		c.brokenBy(LogMatching, m, msg, "sends an append with prevLogIndex %d and prevLogTerm %d, but that entry has term %d in its log",
+			msg.Index, msg.LogTerm, term)
 	}
 	for i, e := range msg.Entries {
 		if e.GetIndex() != msg.Index+1+uint64(i) {
-			c.brokenBy(LogMatching, m, msg, "it sends entry %d as number %d of an append with prevLogIndex %d", e.GetIndex(), i+1, msg.Index)
+			c.brokenBy(LogMatching, m, msg, "sends index %d at position %d of an append with prevLogIndex %d; the entries must be consecutive",
+				e.GetIndex(), i+1, msg.Index)
 		}
 	}
 	if c.doing == ActFetched {
 		c.checkFetchedAppend(m, msg)
 	}
 	if n := len(msg.Entries); n > 1 && uint64(raftpb.EntriesSize(msg.Entries)) > c.Setup.MaxSizePerMsg {
-		c.brokenBy(Limits, m, msg, "it sends an append with %d entries of %d bytes; MaxSizePerMsg is %d", n, raftpb.EntriesSize(msg.Entries),
-			c.Setup.MaxSizePerMsg)
+		c.brokenBy(Limits, m, msg, "sends an append with %d entries (%d bytes), which exceeds MaxSizePerMsg (%d)",
+			n, raftpb.EntriesSize(msg.Entries), c.Setup.MaxSizePerMsg)
 	}
 	if c.timed && len(msg.Entries) > 0 {
 		c.checkWindow(m, msg)
@@ -217,14 +230,14 @@ func (c *Cluster) checkSnapshot(m *Member, s *raftpb.Snapshot) {
 	i := meta.GetIndex()
 	switch {
 	case i > t.Commit():
-		c.broken(StateMachineSafety, m, "a snapshot ends at %d, but only entries up to %d are committed", i, t.Commit())
+		c.broken(StateMachineSafety, m, "has a snapshot at index %d, but only entries up to index %d are committed", i, t.Commit())
 	case t.committed[i].term != meta.GetTerm() && t.committed[i].term != 0:
-		c.broken(StateMachineSafety, m, "a snapshot ends with an entry of term %d at %d, but the committed entry there has term %d",
+		c.broken(StateMachineSafety, m, "has a snapshot with term %d at index %d, but the committed entry there has term %d",
 			meta.GetTerm(), i, t.committed[i].term)
 	}
 	if cfg := t.configAt(i); cfg != nil && cfg.text != raftpb.DescribeConfState(meta.GetConfState()) {
-		c.broken(ConfigurationSafety, m, "a snapshot that ends at %d has the configuration %s instead of %s", i,
-			raftpb.DescribeConfState(meta.GetConfState()), cfg.text)
+		c.broken(ConfigurationSafety, m, "has a snapshot at index %d with the configuration %s, but the configuration at that index is %s",
+			i, raftpb.DescribeConfState(meta.GetConfState()), cfg.text)
 	}
 }
 
@@ -234,9 +247,10 @@ func (c *Cluster) checkApply(m *Member, e *raftpb.Entry) {
 	c.Mark(marks.StateMachineSafetyChecked)
 	switch {
 	case i != m.Applied+1:
-		c.broken(StateMachineSafety, m, "it applies entry %d after %d", i, m.Applied)
+		c.broken(StateMachineSafety, m, "applies index %d right after index %d; entries must be applied consecutively", i, m.Applied)
 	case i > t.Commit() || t.committed[i].term != e.GetTerm():
-		c.broken(StateMachineSafety, m, "it applies an entry of term %d at %d, but no entry of that term is committed there", e.GetTerm(), i).at(m, i)
+		c.broken(StateMachineSafety, m, "applies an entry of term %d at index %d, but no entry of that term is committed there",
+			e.GetTerm(), i).at(m, i)
 	}
 }
 
@@ -251,7 +265,8 @@ func (c *Cluster) checkConfig(m *Member, index uint64) {
 	if before != nil && before.Index == index {
 		c.Mark(marks.ConfigurationSafetyChecked)
 		if before.text != text {
-			c.broken(ConfigurationSafety, m, "the configuration change at %d leads to %s, but on another member it led to %s", index, text, before.text)
+			c.broken(ConfigurationSafety, m, "applies the configuration change at index %d and gets %s, but another member got %s",
+				index, text, before.text)
 		}
 		return
 	}
@@ -260,7 +275,8 @@ func (c *Cluster) checkConfig(m *Member, index uint64) {
 	}
 	t.Configs = append(t.Configs, config{Index: index, text: text, State: m.Config})
 	if index > t.bootstrapped && before != nil && !quorumsMeet(before.State, m.Config) {
-		c.broken(ConfigurationSafety, m, "the configuration change at %d leads from %s to %s, which have majorities without a common member", index, before.text, text)
+		c.broken(ConfigurationSafety, m, "applies the configuration change at index %d from %s to %s, "+
+			"but a majority of the one need not overlap a majority of the other", index, before.text, text)
 	}
 }
 

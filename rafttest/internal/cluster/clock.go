@@ -90,7 +90,8 @@ func (c *Cluster) late(m *Member, n uint64) {
 	m.timing.jointTicks = 0
 	now := m.Node.BasicStatus().RaftState
 	if n > 1 && !again && now != was && now != raft.StateLeader {
-		c.broken(LateTicks, m, "%d ticks at once change it from a %v to a %v", n, was, now)
+		c.broken(LateTicks, m, "gets %d ticks at once (TickN) and changes from a %v to a %v; "+
+			"delayed ticks must not start an election or depose a leader", n, was, now)
 	}
 	if m.ticks/lateAckTicks != (m.ticks-n)/lateAckTicks {
 		c.ackApplied(m)

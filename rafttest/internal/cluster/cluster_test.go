@@ -45,26 +45,26 @@ func TestLinearizabilityFailureNamesTheFirstWrongAnswer(t *testing.T) {
 		want          []string
 	}{
 		{"a lost write", "y=1, x=1, y=2, x=2, x: 1, x: 2, y: 1", RegisterModel(), []string{
-			"The last answers that fit, in a possible order:", "  write x=1 of client 2: done", "  write x=2 of client 4: done",
-			"The first answer that does not fit:", "  read x of client 5: 1",
+			"The last responses that the Model accepts, in a possible order:", "  write x=1 of client 2: done", "  write x=2 of client 4: done",
+			"The first response that the Model rejects:", "  read x of client 5: 1",
 		}},
 		{"the first answer of all", "x: 1, x=1", RegisterModel(), []string{
-			"The first answer that does not fit:", "  read x of client 1: 1",
+			"The first response that the Model rejects:", "  read x of client 1: 1",
 		}},
 		{"a write without an answer takes effect once", "x=1, ?x=2, x: 2, x: 1, x: 2", RegisterModel(), []string{
-			"The last answers that fit, in a possible order:", "  write x=1 of client 1: done", "  read x of client 3: 2",
-			"The first answer that does not fit:", "  read x of client 4: 1",
+			"The last responses that the Model accepts, in a possible order:", "  write x=1 of client 1: done", "  read x of client 3: 2",
+			"The first response that the Model rejects:", "  read x of client 4: 1",
 		}},
 		{"a model without a partition", "x=1, x=2, x=3, x=4, x=5, x=6, x: 1", whole, []string{
-			"The last answers that fit, in a possible order:", "  write x=2 of client 2: done", "  write x=3 of client 3: done",
+			"The last responses that the Model accepts, in a possible order:", "  write x=2 of client 2: done", "  write x=3 of client 3: done",
 			"  write x=4 of client 4: done", "  write x=5 of client 5: done", "  write x=6 of client 6: done",
-			"The first answer that does not fit:", "  read x of client 7: 1",
+			"The first response that the Model rejects:", "  read x of client 7: 1",
 		}},
 		{"a model that requires answers", "x=1, ?x=2, x: 1", strict, []string{
-			"But the Model refuses a command whose outcome is unknown: its Step must accept []byte(nil) as the output",
+			"Workload.Model rejects a command whose outcome is unknown: its Step must accept []byte(nil) as the output",
 		}},
 		{"the same at the end", "x=1, ?x=2", strict, []string{
-			"But the Model refuses a command whose outcome is unknown: its Step must accept []byte(nil) as the output",
+			"Workload.Model rejects a command whose outcome is unknown: its Step must accept []byte(nil) as the output",
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -84,7 +84,7 @@ func TestUnreportedTransferIsDescribed(t *testing.T) {
 	c, err := NewCluster(&setup, false)
 	require.NoError(t, err)
 	c.reportNoTransfer(c.Members[0], c.Members[1])
-	require.Equal(t, "member 1: long after a request for a transfer to 2, it has reported a successful transfer to no member, and no member leads",
+	require.Equal(t, "member 1 does not complete a leadership transfer to member 2 in a healthy cluster: it has reported a successful transfer to no member, and no member leads",
 		c.Violation.Detail)
 }
 

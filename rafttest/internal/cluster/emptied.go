@@ -138,8 +138,8 @@ func (c *Cluster) noteEpoch(m *Member, msg *raftpb.Message) {
 	}
 	h := &m.leaderEpoch
 	if h.term == msg.Term && msg.Epoch < h.epoch {
-		c.brokenBy(AnswersFit, m, msg, "it knows from leader %d that its epoch is %d, but accepts a message of the earlier epoch %d", msg.From, h.epoch,
-			msg.Epoch)
+		c.brokenBy(AnswersFit, m, msg, "knows from leader %d that its Message.Epoch is %d, but accepts a stale message with epoch %d, "+
+			"from before it was removed and added again", msg.From, h.epoch, msg.Epoch)
 	}
 	if h.term == msg.Term && h.epoch != msg.Epoch {
 		c.Mark(marks.NewMembershipSeen)
@@ -202,7 +202,7 @@ func (c *Cluster) checkReadKey(m *Member, msg *raftpb.Message) {
 		m.keys = map[string]struct{}{}
 	}
 	if _, used := m.keys[key]; used {
-		c.brokenBy(ReadKeysAreNew, m, msg, "it sends a second read request with the key %x", key)
+		c.brokenBy(ReadKeysAreNew, m, msg, "reuses the key %x for a second read request, so it could take an old response for the new one", key)
 	}
 	m.keys[key] = struct{}{}
 }

@@ -12,8 +12,8 @@ func (c *Cluster) checkChange(m *Member, cc raftpb.ConfChangeI, conf *raftpb.Con
 	got := raftpb.DescribeConfState(conf)
 	want := raftpb.DescribeConfState(expectedConfig(m.Config, cc.AsV2()))
 	if got != want {
-		c.broken(ConfigurationSafety, m, "the configuration change %s turns %s into %s instead of %s", raftpb.DescribeConfChange(cc),
-			raftpb.DescribeConfState(m.Config), got, want)
+		c.broken(ConfigurationSafety, m, "applies the configuration change %s to %s and gets %s, but must get %s",
+			raftpb.DescribeConfChange(cc), raftpb.DescribeConfState(m.Config), got, want)
 	}
 	for _, id := range m.Config.GetLearners() {
 		if slices.Contains(conf.GetVoters(), id) {

@@ -76,7 +76,7 @@ func (s *sessions) snapshot() []byte {
 	return append(b, s.inner.Snapshot()...)
 }
 
-var errTruncated = errors.New("rafttest: a snapshot is cut short")
+var errTruncated = errors.New("rafttest: cannot restore a truncated snapshot")
 
 func (s *sessions) restore(b []byte) error {
 	s.last = nil

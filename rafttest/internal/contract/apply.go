@@ -73,7 +73,7 @@ func (b *borrowed) add(data []byte, result any) {
 func (b *borrowed) check(s script) {
 	for i, data := range b.commands {
 		if !bytes.Equal(data, s.commands[i].data) {
-			stop(commandWritten, len(s.commands), "the log holds %s", contrast(s.commands[i].data, data))
+			stop(commandWritten, len(s.commands), "the command's bytes in the log are now %s", contrast(s.commands[i].data, data))
 		}
 	}
 	for i, result := range b.results {
@@ -108,7 +108,7 @@ func (t *Tester) disturbOne(s script, blame cause, who string, disturb func(*ins
 			break
 		}
 		if want, have := quiet.apply(s.commands[n]), disturbed.apply(s.commands[n]); !Equal(want, have) {
-			stop(blame, n, "%s answers %s with %s", who, show(s.commands[n].value), contrast(want, have))
+			stop(blame, n, "%s responds to %s with %s", who, show(s.commands[n].value), contrast(want, have))
 		}
 	}
 	if example := disturbed.behavesLike(quiet, nil); example != "" {

@@ -19,7 +19,7 @@ func (t *Tester) commitEach(s script) []finding {
 	for n, cmd := range s.commands[:min(8, len(s.commands))] {
 		want, have := each.apply(cmd), once.apply(cmd)
 		if !Equal(want, have) {
-			stop(batchesMatter, n, "%s answers %s with %s", who, show(cmd.value), contrast(want, have))
+			stop(batchesMatter, n, "%s responds to %s with %s", who, show(cmd.value), contrast(want, have))
 		}
 		each.flush()
 	}
@@ -69,7 +69,7 @@ func (t *Tester) restart(s script, k crash) []finding {
 	index := c.storedIndex()
 	kept := max(int(index)-c.skipped, 0) // the number of commands
 	if kept < k.synced || index > uint64(c.index()) {
-		stop(appliedWrong, k.applied, "after Commit(%d) and Sync, and a crash %s, Applied returns %d", c.skipped+k.synced, k.when, index)
+		stop(appliedWrong, k.applied, "after Commit(%d) and Sync, and a crash %s, Applied returns index %d", c.skipped+k.synced, k.when, index)
 	}
 	c.applied = kept
 	model := t.start(s.commands[:kept]...)

@@ -53,7 +53,7 @@ func Implements[M any](create func(dir string) M, dir string) (persistent, close
 			return false, false, fmt.Errorf("rafttest: %w", err)
 		}
 		if err := recovered(func() error { sample = create(dir); return nil }); err != nil {
-			return false, false, fmt.Errorf("rafttest: New fails: %w", err)
+			return false, false, fmt.Errorf("rafttest: the function New, which creates the state machine, fails: %w", err)
 		}
 	}
 	_, persistent = any(sample).(replica.Persistent)

@@ -192,13 +192,13 @@ func (r *replay) when() string {
 }
 
 func (r *replay) explain(f *finding) error {
-	first := "It first goes wrong " + r.when()
+	first := "The first difference appears " + r.when()
 	sameResult := r.at > 0 && r.at <= len(r.results) && r.steps[r.at].result.matches(r.results[r.at-1])
 	if r.at > 0 && !sameResult {
 		_, recorded := r.steps[r.at].result.parts()
-		first += fmt.Sprintf(". There, %s answered %s", r.release, recorded)
+		first += fmt.Sprintf(". There, %s returned %s", r.release, recorded)
 		if r.at <= len(r.results) {
-			first += ", and this code answers " + show(r.results[r.at-1])
+			first += ", and this code returns " + show(r.results[r.at-1])
 		}
 	}
 	who, remedy := r.who, keepFormats

@@ -237,7 +237,7 @@ func (c *instance) behavesLike(model *instance, commands []command) (example str
 			return fmt.Sprintf("fails %s: %s", later(i+1), proof.example)
 		}
 		if !Equal(want, have) {
-			return fmt.Sprintf("answers %s with %s, %s", show(cmd.value), contrast(want, have), later(i+1))
+			return fmt.Sprintf("responds to %s with %s, %s", show(cmd.value), contrast(want, have), later(i+1))
 		}
 	}
 	reads(later(len(commands)) + " ")

@@ -61,7 +61,7 @@ func (t *Tester) asGiven(s script) []finding {
 			return t.applyValue(given.machine, cmd.given), nil
 		})
 		if !Equal(want, have) {
-			stop(commandChanges, n, "%v. So %s is answered with %s", s.commands[i].refusal, show(cmd.value), contrast(want, have))
+			stop(commandChanges, n, "%v. So the result of %s is %s", s.commands[i].refusal, show(cmd.value), contrast(want, have))
 		}
 	}
 	where := s.commands[i].refusal.Error() + ". So in the state"

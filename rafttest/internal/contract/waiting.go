@@ -75,7 +75,8 @@ func (t *Tester) beforeWriter(use, write func()) (waited bool) {
 		return false
 	}
 	if !inBackground(write).endsWithin(hangTime+slow) || !used.endsWithin(hangTime+slow) {
-		t.habits.obstacle = &finding{cause: lockKept, example: "the calls after Snapshot still hang seconds after its function was called"}
+		t.habits.obstacle = &finding{cause: lockKept, example: "the calls after Snapshot still block, " +
+			"seconds after the function that Snapshot returned was called"}
 		panic(t.habits.obstacle)
 	}
 	return true

@@ -165,17 +165,17 @@ func (m *Model) check() error {
 	problem := ""
 	switch {
 	case size < 1 || size > maxExplored:
-		problem = fmt.Sprintf("%d members are not in [1, %d]", size, maxExplored)
+		problem = fmt.Sprintf("Setup.Members plus Joiners (%d) must be from 1 to %d", size, maxExplored)
 	case m.Ticks == 0 && !m.Setup.DisableCheckQuorum && !m.forgetful:
-		problem = "without Ticks, Setup.DisableCheckQuorum must be set"
+		problem = "Setup.DisableCheckQuorum must be set if Ticks is 0"
 	case m.Ticks > 0 && (m.Drift < 1 || m.Drift > maxDrift):
-		problem = fmt.Sprintf("Drift: with Ticks, %d is not in [1, %d]", m.Drift, maxDrift)
+		problem = fmt.Sprintf("Drift (%d) must be from 1 to %d if Ticks is set", m.Drift, maxDrift)
 	case m.Ticks > maxSpent || m.Ticks < 0:
-		problem = fmt.Sprintf("Ticks: %d is not in [0, %d]", m.Ticks, maxSpent)
+		problem = fmt.Sprintf("Ticks (%d) must be from 0 to %d", m.Ticks, maxSpent)
 	default:
 		for _, limit := range m.budget() {
 			if limit < Many || limit > maxSpent {
-				problem = fmt.Sprintf("Budget: %d is not in [0, %d], nor Many", limit, maxSpent)
+				problem = fmt.Sprintf("a field of Budget is %d, but must be from 0 to %d, or Many", limit, maxSpent)
 			}
 		}
 	}

@@ -82,11 +82,11 @@ func TestSearchEndsWithItsContext(t *testing.T) {
 func TestInvalidModelsAreRefused(t *testing.T) {
 	plain := model(t, "replication")
 	for problem, spoil := range map[string]func(*Model){
-		"6 members are not in [1, 5]":                         func(m *Model) { m.Joiners = 3 },
-		"without Ticks, Setup.DisableCheckQuorum must be set": func(m *Model) { m.Setup.DisableCheckQuorum = false },
-		"Drift: with Ticks, 0 is not in [1, 100]":             func(m *Model) { m.Ticks = 3 },
-		"Ticks: -1 is not in [0, 200]":                        func(m *Model) { m.Ticks = -1 },
-		"Budget: 201 is not in [0, 200], nor Many":            func(m *Model) { m.Budget.Drops = 201 },
+		"Setup.Members plus Joiners (6) must be from 1 to 5":           func(m *Model) { m.Joiners = 3 },
+		"Setup.DisableCheckQuorum must be set if Ticks is 0":           func(m *Model) { m.Setup.DisableCheckQuorum = false },
+		"Drift (0) must be from 1 to 100 if Ticks is set":              func(m *Model) { m.Ticks = 3 },
+		"Ticks (-1) must be from 0 to 200":                             func(m *Model) { m.Ticks = -1 },
+		"a field of Budget is 201, but must be from 0 to 200, or Many": func(m *Model) { m.Budget.Drops = 201 },
 	} {
 		m := plain
 		spoil(&m)

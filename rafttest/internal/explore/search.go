@@ -210,7 +210,7 @@ func (w *worker) expand(at *level, ch *chunk) (grown []chunk, found *broken) {
 		done++
 		w.moved = w.moves(&n, w.moved[:0])
 		if len(w.moved) >= 1<<keyMoves {
-			panic("rafttest: too many moves")
+			panic("rafttest: a state has more transitions than Explore supports: lower the Model's Budget")
 		}
 		for k := range w.moved {
 			key := keyOf(ch.first+uint64(i), k)

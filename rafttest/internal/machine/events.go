@@ -35,7 +35,7 @@ func (r *machineRun) performEvent(e machineEvent) {
 		h.fullUntil = r.now + e.length
 	case eventFill:
 		if err := h.sim.Fill(e.length); err != nil && !h.off {
-			r.fail(Recovers, "the log of host %d: %v", h.id, err)
+			r.fail(Recovers, "the simulator cannot fill the log of host %d: %v", h.id, err)
 		}
 	case eventWipe:
 		r.wipe(h, e.length)

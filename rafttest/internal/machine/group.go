@@ -162,21 +162,22 @@ func (g *machineGroup) canAsk(m *machineMember, now simhost.View) bool {
 // describe returns the state of the group, for the message of a failure.
 func (g *machineGroup) describe() string {
 	v := g.newest()
-	text := fmt.Sprintf("the members are %v, the voters %v, and %d entries were applied", slices.Sorted(maps.Keys(v.Members)), v.Voters, g.truth.last())
+	text := fmt.Sprintf("the members are %v, the voters are %v, and %d entries were applied",
+		slices.Sorted(maps.Keys(v.Members)), v.Voters, g.truth.last())
 	for _, m := range g.members {
 		if m.sim != nil {
-			text += fmt.Sprintf("; %v has applied %d, follows %d and knows %v",
+			text += fmt.Sprintf("; %v has applied index %d, follows member %d and knows the members %v",
 				m, m.sim.Applied(), m.sim.View().Lead, slices.Sorted(maps.Keys(m.sim.View().Members)))
 			if m.sim.Damaged() {
 				text += ", but " + m.sim.Explain()
 			}
 		} else if !m.removed {
-			text += fmt.Sprintf("; %v does not run", m)
+			text += fmt.Sprintf("; %v is not running", m)
 		}
 	}
 	for _, c := range g.truth.clients {
 		if !c.over {
-			text += fmt.Sprintf("; %s on %v waits", c.describe(), c.member)
+			text += fmt.Sprintf("; %s on %v is still pending", c.describe(), c.member)
 		}
 	}
 	return text

@@ -104,7 +104,7 @@ func (r *machineRun) start(h *machineHost) {
 	if h.off {
 		r.crash(h, true, 10)
 	} else if err != nil {
-		r.fail(Recovers, "host %d does not restart: %v", h.id, err)
+		r.fail(Recovers, "host %d fails to restart: %v", h.id, err)
 	}
 }
 
@@ -137,12 +137,12 @@ func (r *machineRun) checkRemoved(h *machineHost) error {
 			continue
 		}
 		if slices.Contains(left, m.group.id) {
-			r.fail(Recovers, "%v has data on its host again after it was removed", m)
+			r.fail(Recovers, "%v was removed, but its data has reappeared on its host", m)
 		}
 		o := r.options(m)
 		o.Join = false
 		if _, err := h.sim.Start(o); !errors.Is(err, replica.ErrRemoved) {
-			r.fail(Recovers, "%v can start again, although its data was removed: %v", m, err)
+			r.fail(Recovers, "%v was removed, so starting it without Join must fail with ErrRemoved, but the error is %v", m, err)
 		}
 	}
 	return err

@@ -164,7 +164,8 @@ func (r *machineRun) revert(h *machineHost, how uint64, mute int) {
 	r.waitUntil(func() bool { return r.watchImage(h) }, "stop a host that runs on an older copy of its disk")
 	r.crash(h, true, noTimeout)
 	if _, err := simhost.Open(r.machines, r.hostOptions(h)); !errors.Is(err, raft.ErrDataLoss) {
-		r.fail(OneHistory, "host %d starts again, although it has stopped on an older copy of its disk: %v", h.id, err)
+		r.fail(OneHistory, "host %d has detected that its disk is an older copy, so each restart must fail with ErrDataLoss, but the error is %v",
+			h.id, err)
 	}
 	for _, m := range h.members {
 		m.startAt = 0
@@ -203,7 +204,7 @@ func (r *machineRun) watchImage(h *machineHost) (ended bool) {
 		term, vote := m.sim.Vote()
 		changed := term != stored.term || vote != stored.vote
 		if vote != 0 && changed {
-			r.fail(OneHistory, "%v has voted in term %d, although it runs on an older copy of its disk", m, term)
+			r.fail(OneHistory, "%v has voted in term %d, although its disk is an older copy that may lack an earlier vote", m, term)
 		}
 	}
 	return ended

@@ -174,7 +174,7 @@ func (r *machineRun) distance(from, to *machineHost) int {
 	return 0
 }
 
-var errNoSnapshots = errors.New("the directory of the snapshots cannot be written")
+var errNoSnapshots = errors.New("simulated fault: the snapshot directory cannot be written")
 
 // refuses reports whether faultFiles lets an operation of the disk fail.
 func (h *machineHost) refuses(op memfs.Op) bool {

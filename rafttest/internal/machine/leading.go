@@ -57,11 +57,13 @@ func (r *machineRun) askDecided(g *machineGroup, e machineEvent) {
 // checkBound checks a command that was sent with a context of Leading, and is at this index of the log.
 func (t *machineTruth) checkBound(c *machineClient, index uint64) {
 	if term := t.entries[index-1].Term; term != c.lead.leads.Term {
-		t.r.fail(cluster.BoundProposals, "%s on %v was decided as the leader of term %d, and is applied in term %d", c.describe(), c.member, c.lead.leads.Term, term)
+		t.r.fail(cluster.BoundProposals, "%s on %v was sent with the Leading context of term %d, but is applied in term %d",
+			c.describe(), c.member, c.lead.leads.Term, term)
 	}
 	for _, restore := range t.restores {
 		if c.lead.index < restore.restoredAt && restore.restoredAt < index {
-			t.r.fail(cluster.BoundProposals, "%s on %v was decided before the restore at %d, and is applied after it, at %d", c.describe(), c.member, restore.restoredAt, index)
+			t.r.fail(cluster.BoundProposals, "%s on %v was sent with a Leading context from before the restore at index %d, "+
+				"but is applied after that restore, at index %d", c.describe(), c.member, restore.restoredAt, index)
 		}
 	}
 }
@@ -91,7 +93,7 @@ const noticeSteps = 5 * stepsPerTick
 // checkWaiter checks that a follower with a waiting client applies a command of the leader at once.
 func (r *machineRun) checkWaiter(g *machineGroup) {
 	if r.failure == nil && r.plan.has(eventFull) {
-		r.serveWhenThereIsRoom(g.member(g.newest().Lead), "apply a command after a full disk")
+		r.serveWhenThereIsRoom(g.member(g.newest().Lead), "apply a command after a full disk has space again")
 	}
 	v := g.newest()
 	for _, m := range g.members {
@@ -99,7 +101,7 @@ func (r *machineRun) checkWaiter(g *machineGroup) {
 			continue
 		}
 		r.wait(m, noTimeout)
-		r.waitUntil(r.atRest, "answer the read of a client that waits")
+		r.waitUntil(r.atRest, "serve the read of a client that waits on a follower")
 		leader := g.member(g.newest().Lead)
 		before := g.truth.last()
 		if r.failure != nil {
@@ -107,14 +109,15 @@ func (r *machineRun) checkWaiter(g *machineGroup) {
 		}
 		term := leader.sim.View().Leads
 		r.serve(leader)
-		r.waitUntil(func() bool { return g.truth.last() > before }, "apply a command for which a client waits")
+		r.waitUntil(func() bool { return g.truth.last() > before }, "apply a command for which a client waits on a follower")
 		began := r.now
-		r.waitUntil(func() bool { return m.sim.Applied() > before }, "pass a command on to a client that waits")
+		r.waitUntil(func() bool { return m.sim.Applied() > before }, "replicate a command to a follower on which a client waits")
 		if r.now > began+noticeSteps && leader.sim.View().Leads == term {
-			r.fail(Recovers, "%v has applied a command %d steps after its leader, although a client waits for it", m, r.now-began)
+			r.fail(Recovers, "%v has applied a command only %d simulation steps after its leader; "+
+				"a follower on which a client waits must apply it within %d", m, r.now-began, noticeSteps)
 		}
 		m.waitsUntil = r.now
-		r.waitUntil(r.atRest, "apply a command for which a client has waited")
+		r.waitUntil(r.atRest, "catch up after a client has waited on a follower")
 		return
 	}
 }

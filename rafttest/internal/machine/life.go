@@ -25,15 +25,18 @@ func (r *machineRun) checkVersion(m *machineMember, settled bool) {
 	tooHigh := said > lowest
 	tooLow := settled && said < lowest
 	unfounded := said > 0 && len(m.sim.View().Members) == 0
-	if tooHigh || tooLow || unfounded {
-		r.fail(TrueStatus, "%v says that all members have version %d, but the lowest is %d", m, said, lowest)
+	switch {
+	case tooHigh || tooLow:
+		r.fail(TrueStatus, "%v reports %d as the lowest version of all members, but the lowest version is %d", m, said, lowest)
+	case unfounded:
+		r.fail(TrueStatus, "%v reports %d as the lowest version of all members, although it knows no members yet", m, said)
 	}
 }
 
 // checkVersions checks that all members know the lowest version after the faults.
 func (r *machineRun) checkVersions() {
 	settled := r.now + 15*stepsPerTick
-	r.waitUntil(func() bool { return r.now >= settled && r.atRest() }, "stay at rest")
+	r.waitUntil(func() bool { return r.now >= settled && r.atRest() }, "stay caught up without faults")
 	for _, g := range r.running() {
 		for _, m := range g.members {
 			if m.sim != nil && g.has(m) {
@@ -77,7 +80,8 @@ func (r *machineRun) checkVote(m *machineMember) {
 	forgotTerm := term < m.term
 	forgotVote := term == m.term && m.vote != 0 && vote != m.vote
 	if m.returned && (forgotTerm || forgotVote) {
-		r.fail(OneHistory, "%v had voted for %d in term %d, and now has the vote %d in term %d", m, m.vote, m.term, vote, term)
+		r.fail(OneHistory, "%v has forgotten its vote for member %d in term %d: it now has a vote for member %d in term %d",
+			m, m.vote, m.term, vote, term)
 	}
 	m.term, m.vote = term, vote
 }
@@ -119,21 +123,25 @@ func (r *machineRun) checkRescue(g *machineGroup) {
 func (r *machineRun) checkRescued(m *machineMember, index uint64) {
 	h, t := m.host, &m.group.truth
 	if m.sim.Applied() >= index {
-		r.fail(AppliedOnce, "%v starts with the state at %d, although the commands from %d on were dropped", m, m.sim.Applied(), index)
+		r.fail(AppliedOnce, "%v starts with the state of index %d, although RecoverBefore dropped the commands from index %d on",
+			m, m.sim.Applied(), index)
 	}
 	recovered := func() bool { return m.sim.View().Leads.Term != 0 && m.sim.Applied() > t.last() }
 	for end := r.now + healSteps; r.failure == nil && !recovered(); r.now++ {
 		h.sim.Tick()
 		h.sim.Step()
 		if err := errors.Join(r.write(h), r.runJobs(m), m.sim.Ended()); err != nil || r.now == end {
-			r.fail(Recovers, "%v does not lead after RecoverBefore; its error is %v", m, err)
+			r.fail(Recovers, "%v does not become the leader after RecoverBefore (error: %v)", m, err)
 		}
 	}
 	isWrong := func(e simhost.Entry) bool {
 		keptCommand := e.Index < index && t.entries[e.Index-1].IsCommand
 		return e.IsCommand != keptCommand
 	}
-	if slices.ContainsFunc(m.sim.Handed(), isWrong) || len(m.sim.View().Members) != 1 {
-		r.fail(AppliedOnce, "after RecoverBefore, %v has other commands than those before %d, or is not alone", m, index)
+	switch members := len(m.sim.View().Members); {
+	case slices.ContainsFunc(m.sim.Handed(), isWrong):
+		r.fail(AppliedOnce, "after RecoverBefore, %v does not apply exactly the commands before index %d", m, index)
+	case members != 1:
+		r.fail(AppliedOnce, "after RecoverBefore, %v has a cluster of %d members, but must be the only member", m, members)
 	}
 }

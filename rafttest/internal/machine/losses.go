@@ -92,14 +92,14 @@ func (r *machineRun) damage(h *machineHost, how uint64, down int) {
 	if how%2 == 0 {
 		err = errors.Join(err, h.fs.Remove(newest))
 	} else {
-		what = "cut short"
+		what = "truncated"
 		h.fs.Truncate(newest, 4096+int64(r.plan.noise(h.id, 15)%(60<<10)))
 	}
 	if err == nil {
 		_, err = simhost.Open(r.machines, r.hostOptions(h))
 	}
 	if !errors.Is(err, raft.ErrDataLoss) && !errors.Is(err, replica.ErrConfig) {
-		r.fail(OneHistory, "host %d does not refuse a log whose newest file was %s: %v", h.id, what, err)
+		r.fail(OneHistory, "host %d must refuse to start with ErrDataLoss after its newest log file was %s, but the error is %v", h.id, what, err)
 	}
 	r.wipe(h, down)
 }
@@ -111,7 +111,8 @@ func (r *machineRun) startedAfterLoss(m *machineMember, err error) error {
 	case !m.lost.keptMachine:
 		return err
 	case err == nil:
-		r.fail(OneHistory, "%v starts with an empty log, although its state machine has applied entries", m)
+		r.fail(OneHistory, "%v starts with an empty log, although its state machine has applied entries; "+
+			"it must refuse to start after such a data loss", m)
 	case !errors.Is(err, replica.ErrConfig):
 		return err
 	}

@@ -187,7 +187,7 @@ func (t *Test) copyDir(from string) string {
 func (r *machineRun) checkEnded(m *machineMember) {
 	err := m.sim.Ended()
 	if misuse := m.sim.Misuse(); misuse != nil {
-		r.fail(TableOfCalls, "on %v, %v", m, misuse)
+		r.fail(TableOfCalls, "%v calls its state machine in a way that replica.Machine forbids: %v", m, misuse)
 	}
 	if err == nil {
 		return
@@ -200,7 +200,7 @@ func (r *machineRun) checkEnded(m *machineMember) {
 	case errors.Is(err, raft.ErrDataLoss) && m.host.image.runs():
 		m.startAt = noTimeout
 	case !errors.Is(err, replica.ErrClosed) || !m.stopped:
-		r.fail(Recovers, "%v has stopped: %v", m, err)
+		r.fail(Recovers, "%v has stopped unexpectedly: %v", m, err)
 	}
 	m.group.truth.ended(m, nil)
 	m.close()
@@ -279,7 +279,7 @@ func (r *machineRun) jobDelay(m *machineMember, kind simhost.Kind) int {
 	}
 }
 
-var errBroken = errors.New("the connection broke")
+var errBroken = errors.New("simulated fault: the connection broke")
 
 // fetchSnapshot copies a snapshot that m wants. byID finds the member that has it.
 func (r *machineRun) fetchSnapshot(m *machineMember, byID func(uint64) *machineMember) {

@@ -60,10 +60,12 @@ func (t *machineTruth) checkOrder() {
 			continue
 		}
 		if before := latest[c.burst.sim]; before != nil && t.place(before) > index {
-			t.r.fail(cluster.Linearizability, "%s was given to %v after %s was submitted, but they are applied at %d and %d", c.describe(), c.member, before.describe(), index, t.place(before))
+			t.r.fail(cluster.Linearizability, "%s was sent to %v after %s was submitted, but they are applied out of order, at indexes %d and %d",
+				c.describe(), c.member, before.describe(), index, t.place(before))
 		}
 		if before := missing[c.burst]; before != nil {
-			t.r.fail(cluster.Linearizability, "%s on %v is applied at %d, but not %s, which was submitted before it with the same context (%v)", c.describe(), c.member, index, before.describe(), before.err)
+			t.r.fail(cluster.Linearizability, "%s on %v is applied at index %d, but %s, which was submitted before it with the same context, "+
+				"is not applied (error: %v)", c.describe(), c.member, index, before.describe(), before.err)
 		}
 		if c.submitted {
 			latest[c.burst.sim] = c

@@ -294,7 +294,7 @@ func (r *peersRun) check(s *peerServer) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(v.Members)) {
 		if !slices.Contains(r.drawn, id) {
-			r.fail(OneHistory, "%v has added the stranger %d, which is not at %s", s, id, v.Members[id])
+			r.fail(OneHistory, "%v has added member %d, an impostor that does not run at the address %s that it claims", s, id, v.Members[id])
 		}
 	}
 	r.checkKept(s, v)
@@ -309,17 +309,18 @@ func (r *peersRun) check(s *peerServer) {
 // enter is called when a member has stored that it takes part in a cluster.
 func (r *peersRun) enter(s *peerServer, cluster uint64) {
 	if r.foreign != nil && r.foreign.clusters[cluster] != nil {
-		r.fail(OneHistory, "%v takes part in the foreign cluster %x", s, cluster)
+		r.fail(OneHistory, "%v has joined the unrelated cluster %x instead of its own", s, cluster)
 	}
 	for _, other := range r.servers {
 		if other.begun && other.cluster != cluster && !r.mayBeStray(other) {
-			r.fail(OneHistory, "%v takes part in the cluster %x, although the disk of %v still holds the cluster %x", s, cluster, other, other.cluster)
+			r.fail(OneHistory, "%v belongs to cluster %x, although the disk of %v still holds cluster %x; the same Peers must never form two clusters",
+				s, cluster, other, other.cluster)
 		}
 	}
 	g := r.clusters[cluster]
 	if g == nil {
 		if s.sawCluster {
-			r.fail(OneHistory, "%v bootstraps a cluster, although it has seen another one at its Peers since its start", s)
+			r.fail(OneHistory, "%v bootstraps a second cluster, although it has seen an existing one among its Peers since it started", s)
 		}
 		g = &machineGroup{}
 		r.addGroup(g)

@@ -61,14 +61,14 @@ func (r *peersRun) heal() {
 	r.waitUntil(Recovers, healSteps, "serve a client on each member", func() bool {
 		return r.whole() && !slices.ContainsFunc(r.servers[0].group.truth.clients, func(c *machineClient) bool { return !c.over })
 	})
-	r.waitUntil(Converges, convergeSteps, "stay as it is", func() bool {
+	r.waitUntil(Converges, convergeSteps, "keep its members unchanged", func() bool {
 		return r.converged() && (r.foreign == nil || r.foreign.converged())
 	})
 	if r.failure != nil {
 		return
 	}
 	for _, s := range r.servers {
-		s.group.truth.checkRead(s.machineMember, s.group.truth.last(), "a read at the end")
+		s.group.truth.checkRead(s.machineMember, s.group.truth.last(), "the final read")
 	}
 	for _, g := range r.groups {
 		g.truth.checkEnd()
@@ -100,7 +100,8 @@ func (r *peersRun) readsAdvice(s *peerServer, words string) bool {
 // moveAside gives a server an empty directory, on its advice. That says that nothing is lost, which must be true.
 func (r *peersRun) moveAside(s *peerServer) {
 	if !r.mayBeStray(s) {
-		r.fail(Advice, "%v advises to move its directory aside, although its cluster may have committed commands", s)
+		r.fail(Advice, "%v advises the operator to move its data directory aside, which could lose data: its cluster may have committed commands",
+			s)
 	}
 	r.crash(s.host, false, 0)
 	r.renew(s)
@@ -171,7 +172,8 @@ func (r *peersRun) checkKept(s *peerServer, v simhost.View) {
 		} else if other.votes && v.Index >= s.group.truth.last() {
 			other.votes = false
 			if since := max(other.followsSince, s.followsSince, r.calmSince); other.sim != nil && other.lead == s.id && r.now >= since+answersSteps {
-				r.fail(Converges, "%v has lost its vote, although it has answered its leader for %d ticks", other, (r.now-since)/stepsPerTick)
+				r.fail(Converges, "%v was removed as a voter, although it has been responding to its leader for %d ticks",
+					other, (r.now-since)/stepsPerTick)
 			}
 		}
 	}
@@ -186,9 +188,10 @@ func (r *peersRun) waitUntil(rule cluster.Rule, steps int, to string, done func(
 		states := ""
 		for _, s := range r.servers {
 			if s.sim != nil {
-				states += fmt.Sprintf("; %v at %s has applied %d, and sees %+v: %s", s, s.address, s.sim.Applied(), s.sim.View(), s.sim.Explain())
+				states += fmt.Sprintf("; %v at %s has applied index %d, and sees %+v: %s",
+					s, s.address, s.sim.Applied(), s.sim.View(), s.sim.Explain())
 			}
 		}
-		r.fail(rule, "the cluster with Peers does not %s within %d ticks after all faults%s", to, steps/stepsPerTick, states)
+		r.fail(rule, "the cluster with Peers does not %s within %d ticks after all faults have ended%s", to, steps/stepsPerTick, states)
 	}
 }

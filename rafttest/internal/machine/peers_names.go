@@ -43,7 +43,7 @@ func (r *peersRun) stepForeignCluster() {
 	}
 	r.foreign.step()
 	if f := r.foreign.failure; f != nil {
-		r.fail(f.Rule, "in the foreign cluster: %s", f.Detail)
+		r.fail(f.Rule, "in a second, unrelated cluster of the simulation: %s", f.Detail)
 	}
 }
 
@@ -81,7 +81,7 @@ func (r *peersRun) healWithForeignAddress() {
 		}
 		s.mislisted = r.foreign.servers[e.other%r.foreign.plan.founders].address
 		r.wipe(s, e.length)
-		r.waitUntil(Converges, convergeSteps, "heal a member that also lists a foreign address", r.converged)
+		r.waitUntil(Converges, convergeSteps, "readmit a wiped member whose Peers also list an address of another cluster", r.converged)
 	}
 }
 

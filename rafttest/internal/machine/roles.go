@@ -66,8 +66,8 @@ func (t *machineTruth) checkRoles(m *machineMember, v simhost.View) {
 		votesAnyway := nonVoter && slices.Contains(v.Voters, id)
 		switch {
 		case wrongRole || votesAnyway:
-			t.r.fail(Roles, "after the entry at %d, %v has the voters %v and the non-voters %v, although member %d was asked for with NonVoter: %t",
-				v.Index, m, v.Voters, v.NonVoters, id, nonVoter)
+			t.r.fail(Roles, "after index %d, %v has the voters %v and the non-voters %v, "+
+				"although the last membership change for member %d asked for NonVoter: %t", v.Index, m, v.Voters, v.NonVoters, id, nonVoter)
 		case id == m.host.id:
 			leads := v.Lead == id // v.Leads is zero while the leader's state is corrupt
 			if m.onlyFollows && nonVoter && leads {
@@ -99,10 +99,10 @@ func (r *machineRun) checkRestingWithout(g *machineGroup) {
 	m.startAt, m.host.active = noTimeout, true
 	m.stop()
 	r.waitUntil(func() bool { return m.sim == nil }, "stop a non-voter")
-	r.serveWhenThereIsRoom(g.member(v.Voters[0]), "apply a command without a non-voter that is stopped")
-	r.waitUntil(func() bool { return g.all(isResting) }, "rest without a non-voter that is stopped")
+	r.serveWhenThereIsRoom(g.member(v.Voters[0]), "apply a command while a non-voter is stopped")
+	r.waitUntil(func() bool { return g.all(isResting) }, "stop the heartbeats of an idle group while a non-voter is stopped")
 	m.startAt = r.now
-	r.waitUntil(r.atRest, "take a non-voter back")
+	r.waitUntil(r.atRest, "let a restarted non-voter catch up")
 }
 
 func isResting(v simhost.View) bool { return v.Resting }

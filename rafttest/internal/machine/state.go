@@ -32,7 +32,7 @@ func (r *machineRun) askState(c *machineClient, e machineEvent) bool {
 	default:
 		var err error
 		if c.state, err = r.backup(e.other); err != nil {
-			r.fail(SnapshotIsWhole, "a new state machine cannot write a snapshot: %v", err)
+			r.fail(SnapshotIsWhole, "Snapshot fails on a new state machine: %v", err)
 			return false
 		}
 		t.restores = append(t.restores, c)
@@ -77,9 +77,10 @@ func (t *machineTruth) restoreAt() *machineClient {
 	c := t.restores[restoreNumber-1]
 	switch {
 	case c.restoredAt != 0:
-		t.r.fail(AppliedOnce, "%s on %v has taken effect twice, at %d and %d", c.describe(), c.member, c.restoredAt, t.last())
+		t.r.fail(AppliedOnce, "%s on %v has taken effect twice, at indexes %d and %d", c.describe(), c.member, c.restoredAt, t.last())
 	case !bytes.Equal(state, c.state):
-		t.r.fail(SingleCopy, "%s on %v has put %s into the log, in place of %s", c.describe(), c.member, show(state), show(c.state))
+		t.r.fail(SingleCopy, "%s on %v has written the state %s to the log, instead of the requested %s",
+			c.describe(), c.member, show(state), show(c.state))
 	}
 	c.restoredAt = t.last()
 	return c
@@ -93,7 +94,8 @@ func (t *machineTruth) execute(c replicasim.Copy, e *trueEntry) any {
 	if e.restore != nil {
 		c.At(e.Index, e.Term)
 		if err := c.Restore(bytes.NewReader(e.restore.state)); err != nil {
-			t.r.fail(SnapshotIsWhole, "the state machine cannot restore %s: %v", show(e.restore.state), err)
+			t.r.fail(SnapshotIsWhole, "the state machine's Restore fails on the snapshot %s, which its Snapshot wrote: %v",
+				show(e.restore.state), err)
 		}
 	}
 	return nil
@@ -106,14 +108,16 @@ func (t *machineTruth) checkSnapshot(c *machineClient) {
 		return
 	}
 	if slices.ContainsFunc(t.entries[at:c.knownIndex], func(e trueEntry) bool { return e.IsCommand || e.restore != nil }) {
-		t.r.fail(cluster.Linearizability, "Snapshot on %v has returned with a snapshot at %d, although a client already knew the effect of the entry at %d", c.member, at, c.knownIndex)
+		t.r.fail(cluster.Linearizability, "Snapshot on %v has returned with a stale snapshot at index %d, "+
+			"although a client had already seen the effect of index %d", c.member, at, c.knownIndex)
 	}
 }
 
 // checkAlarm checks that no member is reported as diverged. The other rules notice if one really is.
 func (r *machineRun) checkAlarm(m *machineMember, diverged bool) {
 	if diverged {
-		r.fail(cluster.NoFalseAlarm, "%v reports that members have diverged, although their states are those of a single copy", m)
+		r.fail(cluster.NoFalseAlarm, "%v reports that members have diverged, although their states equal that of an unreplicated state "+
+			"machine: check that equal states give equal digests", m)
 	}
 }
 
@@ -134,9 +138,9 @@ func (r *machineRun) checkStateCalls(g *machineGroup) {
 				}
 			}
 			return c.over && r.atRest()
-		}, "answer a request to "+kind+" after all faults")
+		}, "respond to a request to "+kind+" after all faults have ended")
 		if c != nil && c.err != nil {
-			r.fail(Recovers, "%s on %v fails after all faults: %v", c.describe(), m, c.err)
+			r.fail(Recovers, "%s on %v fails, although all faults have ended: %v", c.describe(), m, c.err)
 		}
 	}
 }

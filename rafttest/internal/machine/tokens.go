@@ -35,19 +35,22 @@ func (t *machineTruth) checkToken(m *machineMember, index uint64) {
 			}
 			lacksEntry := g != t.group || other.sim.Seen().Index < index || other.alone()
 			if lacksEntry {
-				t.r.fail(cluster.Linearizability, "%v serves the token that %v has given for the entry at %d, but lacks that entry", other, m, index)
+				t.r.fail(cluster.Linearizability, "%v accepts the read token that %v issued for index %d, "+
+					"although it lacks that entry and could serve a stale read", other, m, index)
 			}
 		}
 	}
 	if token.Index != m.sim.Applied() && !m.sim.View().Ended {
-		t.r.fail(cluster.Linearizability, "%v has applied the log up to %d, but its token names %d", m, m.sim.Applied(), token.Index)
+		t.r.fail(cluster.Linearizability, "%v has applied the log up to index %d, but issues a read token for index %d",
+			m, m.sim.Applied(), token.Index)
 	}
 }
 
 // checkReplay checks that a member serves no token before it has replayed the committed part of its log.
 func (t *machineTruth) checkReplay(m *machineMember) {
 	if seen, stored := m.sim.Seen().Index, m.sim.CommitAtStart(); seen < stored && m.sim.Replayed() {
-		t.r.fail(cluster.Linearizability, "%v serves tokens at the index %d, although it has started with the commit index %d", m, seen, stored)
+		t.r.fail(cluster.Linearizability, "%v accepts read tokens at index %d, before it has replayed its log up to the stored commit index %d",
+			m, seen, stored)
 	}
 }
 
@@ -77,7 +80,8 @@ func (t *machineTruth) consume(m *machineMember) {
 		inRange := c.token.Index < e.Index && e.Index <= min(seen.Index, t.last())
 		isLogged := inRange && t.entries[e.Index-1].IsCommand && bytes.Equal(wire.CommandIn(e), t.entries[e.Index-1].Command)
 		if !isLogged {
-			t.r.fail(AppliedOnce, "after the entry at %d, the feed of %v yields %s at %d, which is no later command that it has applied", c.token.Index, m, show(e.Data), e.Index)
+			t.r.fail(AppliedOnce, "after index %d, the command feed of %v yields %s at index %d, "+
+				"which is not a later command that this member has applied", c.token.Index, m, show(e.Data), e.Index)
 			return
 		}
 		t.checkSkipped(m, e.Index-1)
@@ -87,7 +91,7 @@ func (t *machineTruth) consume(m *machineMember) {
 		return
 	}
 	if !errors.Is(err, replica.ErrGap) || !t.hasGap(m) {
-		t.r.fail(AppliedOnce, "after the entry at %d, the feed of %v fails without a cause: %v", c.token.Index, m, err)
+		t.r.fail(AppliedOnce, "after index %d, the command feed of %v fails, although no entry is missing: %v", c.token.Index, m, err)
 	}
 	*c = consumer{token: seen}
 }
@@ -96,7 +100,7 @@ func (t *machineTruth) consume(m *machineMember) {
 func (t *machineTruth) checkSkipped(m *machineMember, upTo uint64) {
 	for i := t.consumer.token.Index; i < min(upTo, t.last()); i++ {
 		if e := &t.entries[i]; e.IsCommand || e.restore != nil {
-			t.r.fail(AppliedOnce, "the feed of %v has skipped the command or the restore at %d", m, e.Index)
+			t.r.fail(AppliedOnce, "the command feed of %v has skipped the command or restore at index %d", m, e.Index)
 		}
 	}
 }

@@ -178,7 +178,8 @@ func (r *trialsRun) awaitLeaders() {
 			return g.hasSoundMajority() && r.now < g.ledSince+steps
 		})
 	}) {
-		r.failIn(unsettled, cluster.Progress, "no leader stays for %d ticks, although a majority works", steps/stepsPerTick)
+		r.failIn(unsettled, cluster.Progress, "leadership keeps moving: no leader stays for %d ticks, although a majority is healthy",
+			steps/stepsPerTick)
 	}
 }
 
@@ -205,7 +206,8 @@ func (r *trialsRun) watchFlapping(m *machineMember) {
 		return false
 	})
 	if returns > mostReturns && m.group.hasSoundMajority() {
-		r.failIn(m.group, cluster.Progress, "%v has become the leader %d times in %d ticks, although its links flap", m, returns, flapSteps/stepsPerTick)
+		r.failIn(m.group, cluster.Progress, "%v has become the leader %d times in %d ticks, although its network links keep failing; "+
+			"a healthy member should keep the leadership", m, returns, flapSteps/stepsPerTick)
 	}
 }
 
@@ -268,9 +270,10 @@ func (r *trialsRun) call(m *machineMember, due bool) {
 		c.since = r.now
 	case waited <= r.patience()+elections*r.patience()/5:
 	case m.group == r.promised:
-		r.failIn(m.group, TrueStatus, "%s, but then %v has answered no command for %d ticks", r.promise, m, waited/stepsPerTick)
+		r.failIn(m.group, TrueStatus, "%s, but then %v has completed no command for %d ticks", r.promise, m, waited/stepsPerTick)
 	default:
-		r.failIn(m.group, cluster.Progress, "%v has answered no command for %d ticks, although it belongs to a majority that works", m, waited/stepsPerTick)
+		r.failIn(m.group, cluster.Progress, "%v has completed no command for %d ticks, although it belongs to a healthy majority",
+			m, waited/stepsPerTick)
 	}
 }
 
@@ -322,7 +325,7 @@ func (r *trialsRun) goesOn(g *machineGroup, format string, args ...any) {
 		return slices.ContainsFunc(g.members, served) &&
 			!slices.ContainsFunc(g.soundMembers(), func(m *machineMember) bool { return !served(m) })
 	}) {
-		r.failIn(g, TrueStatus, "%s, but then the commands have stopped", r.promise)
+		r.failIn(g, TrueStatus, "%s, but then the cluster no longer completes commands", r.promise)
 	}
 	r.promised = nil
 }
@@ -342,7 +345,7 @@ func (r *trialsRun) mend() {
 }
 
 func (r *trialsRun) settle() {
-	r.waitUntil(r.atRest, "come to rest without faults")
+	r.waitUntil(r.atRest, "elect a leader and catch up without faults")
 	r.checkAlarmsEnd()
 	for _, g := range r.groups {
 		for _, m := range g.members {
@@ -368,10 +371,11 @@ func (r *machineRun) failIn(g *machineGroup, rule cluster.Rule, format string, a
 			continue
 		}
 		s := m.sim.Status()
-		text += fmt.Sprintf("\n%v: leader %d, term %d, applied %d of %d, spare %d, unready %q, warnings %q", m, s.Leader, s.Term, s.Applied, s.LastIndex, s.Spare, s.Unready, s.Warnings)
+		text += fmt.Sprintf("\n%v: leader %d, term %d, applied index %d, last index %d, spare voters %d, unready %q, warnings %q",
+			m, s.Leader, s.Term, s.Applied, s.LastIndex, s.Spare, s.Unready, s.Warnings)
 		for _, other := range s.Members {
 			if other.Unfit || other.Trouble != "" {
-				text += fmt.Sprintf("; of %d: %q (unfit: %t)", other.ID, other.Trouble, other.Unfit)
+				text += fmt.Sprintf("; trouble of member %d: %q (unfit: %t)", other.ID, other.Trouble, other.Unfit)
 			}
 		}
 	}

@@ -42,20 +42,22 @@ func (r *trialsRun) tryPeak(g *machineGroup, e machineEvent) {
 	r.offer(members, peakSteps/2, 0.5)
 	term := g.highestTerm()
 	peak := r.offer(members[:1+int(e.member)%len(members)], peakSteps, float64(2+e.other%5))
-	r.checkAllReady(g, "a peak of load")
+	r.checkAllReady(g, "a load peak")
 	r.offer(members, deadlineSteps, 0.5)
 	after := r.offer(members, deadlineSteps/2, 0.5)
 	r.offer(members, deadlineSteps/2, 0)
 	switch answered, late := countEnded(peak, nil), countEnded(peak, errGaveUp); {
 	case g.highestTerm() != term && (len(r.groups) > 1 || r.plan.priorityOf(preferredHost) > 0): // a probation has ended
 	case g.highestTerm() != term:
-		r.failIn(g, HandoversEnd, "a peak of load has moved the leader")
+		r.failIn(g, HandoversEnd, "a load peak has caused a change of leader; overload alone must not move the leadership")
 	case 10*answered < 9*peakSteps/costSteps:
-		r.failIn(g, cluster.Progress, "only %d of %d commands of a peak were answered in time", answered, len(peak))
+		r.failIn(g, cluster.Progress, "only %d of %d commands completed in time during a load peak; overload must not lower the throughput",
+			answered, len(peak))
 	case late > mostLate:
-		r.failIn(g, cluster.Progress, "%d of %d commands of a peak have waited in vain", late, len(peak))
+		r.failIn(g, cluster.Progress, "%d of %d commands timed out during a load peak; overload must reject commands early instead",
+			late, len(peak))
 	case countEnded(after, nil) < len(after):
-		r.failIn(g, cluster.Progress, "commands still fail %d ticks after a peak", deadlineSteps/stepsPerTick)
+		r.failIn(g, cluster.Progress, "commands still fail %d ticks after a load peak has ended", deadlineSteps/stepsPerTick)
 	}
 }
 
@@ -90,7 +92,8 @@ func countEnded(clients []*machineClient, with error) (n int) {
 func (r *trialsRun) checkAllReady(g *machineGroup, trouble string) {
 	for _, m := range g.votersFrom(0) {
 		if m.sim.Status().Unready != "" {
-			r.failIn(g, cluster.NoFalseAlarm, "%v is not ready, although all members share %s", m, trouble)
+			r.failIn(g, cluster.NoFalseAlarm, "%v reports that it is not ready because of a problem that all members share (%s); "+
+				"such a problem must not change readiness", m, trouble)
 		}
 	}
 }
@@ -110,7 +113,8 @@ func (r *trialsRun) tryShared(g *machineGroup, e machineEvent) {
 	r.workFor(namedSteps + judgeSteps)
 	r.checkAllReady(g, kind)
 	if g.highestTerm() != term {
-		r.failIn(g, HandoversEnd, "the leader has moved, although all members share %s", kind)
+		r.failIn(g, HandoversEnd, "the leader has changed because of a fault that all members share (%s); such a fault must not move the leadership",
+			kind)
 	}
 }
 
@@ -125,7 +129,8 @@ func (r *trialsRun) tryJob(g *machineGroup, e machineEvent) {
 		r.work(4*progressSteps, func() bool { return g.ledIn != 0 && r.now > g.ledSince })
 		f, term := r.newFault(job), g.ledIn
 		if f == nil || leaders == mostJobLeaders {
-			r.failIn(g, HandoversEnd, "%d leaders have begun a job that causes %s, and none has stayed for %d ticks", leaders, job.what, jobSteps/stepsPerTick)
+			r.failIn(g, HandoversEnd, "leadership keeps moving: %d leaders in turn ran a job that causes the fault %s, and none stayed for %d ticks",
+				leaders, job.what, jobSteps/stepsPerTick)
 			return
 		}
 		r.inflict(f)
@@ -156,7 +161,7 @@ func (r *trialsRun) tryDrain(g *machineGroup, e machineEvent) {
 	for _, m := range voters {
 		r.turnOff(m, e.other)
 	}
-	r.goesOn(g, "%v have got the permission to stop", voters)
+	r.goesOn(g, "%v were allowed to stop", voters)
 }
 
 // tryToRemoveNeeded asks to remove a voter that the majority needs once the departing ones have stopped.
@@ -168,6 +173,6 @@ func (r *trialsRun) tryToRemoveNeeded(g *machineGroup, departing []*machineMembe
 	m := staying[0]
 	m.leaves = true
 	if c := r.request(g, m, machineEvent{what: eventRemove, other: m.host.id}); c != nil && c.err == nil {
-		r.failIn(g, TrueStatus, "%v is removed, although %v have got the permission to stop", m, departing)
+		r.failIn(g, TrueStatus, "%v was removed, although the majority needs it once %v stop, which they were allowed to do", m, departing)
 	}
 }

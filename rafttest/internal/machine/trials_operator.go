@@ -57,11 +57,11 @@ func (r *trialsRun) tryStop(g *machineGroup, e machineEvent) {
 			r.turnOff(m, e.other)
 			stopped = append(stopped, m.host.id)
 		} else if stopped == nil && survey.Complete() && m.condition() == sound && g.spare(g.newest().Voters, sound) > 0 {
-			r.failIn(g, TrueStatus, "%v must stay (%s), although the others are a majority that works", m, why)
+			r.failIn(g, TrueStatus, "%v reports that it must not be stopped (%s), although the others are a healthy majority", m, why)
 		}
 	}
 	if stopped != nil {
-		r.goesOn(g, "members %v have said that they may stop", stopped)
+		r.goesOn(g, "members %v reported that they can be stopped safely", stopped)
 	}
 }
 
@@ -78,7 +78,7 @@ func (r *trialsRun) trySpare(g *machineGroup, e machineEvent) {
 		r.turnOff(voter, e.other)
 	}
 	if spare > 0 {
-		r.goesOn(g, "%v has said that %d voters may fail", m, spare)
+		r.goesOn(g, "%v reported that the cluster can lose %d voters", m, spare)
 	}
 }
 
@@ -90,7 +90,7 @@ func (r *trialsRun) request(g *machineGroup, not *machineMember, e machineEvent)
 	}
 	c := r.askFor(members[r.plan.noise(uint64(r.now), 403)%uint64(len(members))], e)
 	if c != nil && !r.work(3*r.patience(), func() bool { return c.over }) {
-		r.failIn(g, cluster.Progress, "%v does not answer %s", c.member, c.describe())
+		r.failIn(g, cluster.Progress, "%v does not respond to %s, although it belongs to a healthy majority", c.member, c.describe())
 	}
 	if r.failure != nil {
 		return nil
@@ -116,7 +116,7 @@ func (r *trialsRun) tryRemove(g *machineGroup, e machineEvent) {
 		m.aside = true
 		r.goesOn(g, "the request to %s %v was accepted", what, m)
 	case errors.Is(c.err, replica.ErrNoEffect) && (safe || !strings.Contains(c.err.Error(), "majority")):
-		r.failIn(g, TrueStatus, "the request to %s %v is refused for a reason that is not true: %v", what, m, c.err)
+		r.failIn(g, TrueStatus, "the request to %s %v is refused with a reason that does not apply: %v", what, m, c.err)
 	}
 }
 
@@ -134,11 +134,11 @@ func (r *trialsRun) tryAdd(g *machineGroup, e machineEvent) {
 	switch {
 	case c == nil:
 	case errors.Is(c.err, replica.ErrNoEffect):
-		r.failIn(g, TrueStatus, "%v is refused, although a majority works: %v", m, c.err)
+		r.failIn(g, TrueStatus, "the request to add %v is refused, although a majority is healthy: %v", m, c.err)
 	case c.err == nil:
 		hasJoined := func() bool { return m.sim != nil && m.sim.Applied() > c.knownIndex && !m.sim.View().Adds }
 		if inTime := r.work(snapshotSteps+3*r.patience(), hasJoined); !inTime {
-			r.failIn(g, cluster.Progress, "the new %v does not get the state and its role", m)
+			r.failIn(g, cluster.Progress, "the newly added %v does not catch up and get its role in time", m)
 		}
 	}
 }
@@ -149,7 +149,7 @@ func (r *trialsRun) tryRestore(g *machineGroup, e machineEvent) {
 	c := r.request(g, nil, machineEvent{what: eventRestore, other: firstProgramCommand + e.other, length: noTimeout})
 	r.restoring = false
 	if c != nil {
-		r.goesOn(g, "a restore has ended with the error %v", c.err)
+		r.goesOn(g, "a restore has returned (error: %v)", c.err)
 	}
 }
 
@@ -173,7 +173,7 @@ func (r *trialsRun) tryRoll(g *machineGroup, e machineEvent) {
 			length: noTimeout,
 		})
 		r.turnOff(m, noise/10)
-		r.goesOn(g, "%v was stopped when the others had been ready", m)
+		r.goesOn(g, "%v was stopped for a rolling restart while the others reported that they were ready", m)
 		for _, same := range m.host.members {
 			same.aside = true
 		}
@@ -195,7 +195,8 @@ func (r *trialsRun) tryRoll(g *machineGroup, e machineEvent) {
 			}
 		}
 		if m.sim.Applied() < known {
-			r.failIn(g, TrueStatus, "%v is ready, although it lacks the entry at %d, which was acknowledged before its start", m, known)
+			r.failIn(g, TrueStatus, "%v reports that it is ready, although it has not applied index %d, which was acknowledged before it started",
+				m, known)
 		}
 	}
 	r.lasting = nil
@@ -227,9 +228,9 @@ func (r *trialsRun) followAdvice() {
 		}
 		switch {
 		case strings.Contains(advice, "delete") || strings.Contains(advice, "empty"):
-			r.failIn(f.group, Advice, "the advice of %v destroys data", m)
+			r.failIn(f.group, Advice, "the status warnings of %v advise the operator to delete data, which this fault does not require", m)
 		case !ended && causes[f.kind] != "" && f.group.has(m):
-			r.failIn(f.group, Advice, "no advice of %v ends its fault", m)
+			r.failIn(f.group, Advice, "the status warnings of %v give no advice that would end its fault", m)
 		case strings.Contains(advice, "restart"):
 			r.crash(f.host, false, 0)
 		}

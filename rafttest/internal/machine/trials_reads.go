@@ -88,7 +88,8 @@ func (r *trialsRun) checkAllServe() {
 			return g.has(m) && m.host.suffers(faultDown) == nil && r.callers[m].served <= began
 		}
 		if !r.workDuringHang(rescueSteps, func() bool { return !slices.ContainsFunc(g.members, waits) }) {
-			r.failIn(g, cluster.Progress, "a member has answered no command for %d ticks, although only one host cannot read", rescueSteps/stepsPerTick)
+			r.failIn(g, cluster.Progress, "a member has completed no command for %d ticks, although only one host has hanging disk reads",
+				rescueSteps/stepsPerTick)
 		}
 	}
 }
@@ -107,9 +108,10 @@ func (r *trialsRun) checkReadNamed(reader *machineMember) {
 		return s.Leader == 0 || s.Leader == reader.host.id
 	}
 	if !r.workDuringHang(rescueSteps, func() bool { return !slices.ContainsFunc(g.soundMembers(), isMistaken) }) {
-		r.failIn(g, TrueStatus, "%v cannot read, but it still leads, or the status does not blame it alone", reader)
+		r.failIn(g, TrueStatus, "the disk reads of %v hang, but the healthy members do not all report another leader, and only this member as faulty",
+			reader)
 	}
 	if r.work(progressSteps, func() bool { return g.newest().Lead == reader.host.id }) {
-		r.failIn(g, HandoversEnd, "%v leads again, although its read still hangs", reader)
+		r.failIn(g, HandoversEnd, "%v has become the leader again, although its disk reads still hang", reader)
 	}
 }

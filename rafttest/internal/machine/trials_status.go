@@ -87,7 +87,7 @@ func alarm(s simhost.Status) string {
 	voters := 0
 	for _, m := range s.Members {
 		if m.Unfit || m.Trouble != "" {
-			return fmt.Sprintf("member %d has trouble", m.ID)
+			return fmt.Sprintf("member %d is reported as faulty", m.ID)
 		}
 		if m.Voter {
 			voters++
@@ -95,13 +95,13 @@ func alarm(s simhost.Status) string {
 	}
 	switch {
 	case s.Unready != "":
-		return "it is not ready"
+		return "the member is not ready"
 	case len(s.Warnings) > 0:
 		return s.Warnings[0]
 	case s.Spare != (voters-1)/2:
-		return fmt.Sprintf("%d of %d voters may fail", s.Spare, voters)
+		return fmt.Sprintf("the cluster can lose %d of its %d voters, which is not the number for a healthy one", s.Spare, voters)
 	case s.MustStay != "" && voters > 2:
-		return "it must stay: " + s.MustStay
+		return "the member must not be stopped: " + s.MustStay
 	}
 	return ""
 }
@@ -121,13 +121,14 @@ func (r *machineRun) checkAlarmsEnd() {
 			break
 		}
 		if r.now >= end {
-			r.failIn(alarmed.group, cluster.NoFalseAlarm, "%d ticks after all faults, %v still says that %s", alarmSteps/stepsPerTick, alarmed, alarm(alarmed.sim.Status()))
+			r.failIn(alarmed.group, cluster.NoFalseAlarm, "%d ticks after all faults have ended, the status of %v still has an alarm: %s",
+				alarmSteps/stepsPerTick, alarmed, alarm(alarmed.sim.Status()))
 		}
 		for range 5 * stepsPerTick {
 			r.step()
 		}
 	}
-	r.waitUntil(r.atRest, "come to rest after its alarms")
+	r.waitUntil(r.atRest, "catch up after its alarms have ended")
 }
 
 // alarmSteps is the time in which all alarms must end. That of a failed snapshot of a persistent machine lasts longest.
@@ -150,7 +151,7 @@ func (r *trialsRun) checkCalm(g *machineGroup) {
 			s.Warnings = slices.DeleteFunc(s.Warnings, phrase.BusyDisk.In)
 		}
 		if what := alarm(s); what != "" {
-			r.failIn(g, cluster.NoFalseAlarm, "%v says that %s, although all members work", m, what)
+			r.failIn(g, cluster.NoFalseAlarm, "all members are healthy, but the status of %v has an alarm: %s", m, what)
 		}
 	}
 }
@@ -178,9 +179,9 @@ func (r *trialsRun) checkStatus() {
 			case c == sound:
 				r.checkSound(m)
 			case c == disabled && m.sim != nil && m.sim.Status().Unready == "":
-				r.failIn(g, TrueStatus, "%v says that it is ready", m)
+				r.failIn(g, TrueStatus, "%v reports that it is ready, although a fault keeps it from serving", m)
 			case r.servesBesideBrokenLink(m) && m.sim.Status().Unready != "":
-				r.failIn(g, cluster.NoFalseAlarm, "%v is not ready, although it lacks only a link with another follower", m)
+				r.failIn(g, cluster.NoFalseAlarm, "%v reports that it is not ready, although it has lost only its link to another follower", m)
 			}
 		}
 	}
@@ -203,18 +204,19 @@ func (r *trialsRun) checkSound(m *machineMember) {
 	s := m.sim.Status()
 	voters := m.sim.View().Voters
 	if s.Spare > g.spare(voters, doubtful) || s.Spare < g.spare(voters, sound) {
-		r.failIn(g, TrueStatus, "%v says that %d voters may fail", m, s.Spare)
+		r.failIn(g, TrueStatus, "%v reports that the cluster can lose %d voters, but the true number is from %d to %d",
+			m, s.Spare, g.spare(voters, sound), g.spare(voters, doubtful))
 	}
 	if s.Unready != "" {
-		r.failIn(g, cluster.NoFalseAlarm, "%v is not ready, although it belongs to a majority that works", m)
+		r.failIn(g, cluster.NoFalseAlarm, "%v reports that it is not ready, although it belongs to a healthy majority", m)
 	}
 	for _, said := range s.Members {
 		other := g.member(said.ID)
 		switch c := other.condition(); {
 		case c == sound && (said.Unfit || said.Trouble != ""):
-			r.failIn(g, cluster.NoFalseAlarm, "%v blames %v, which works", m, other)
+			r.failIn(g, cluster.NoFalseAlarm, "%v reports %v as faulty, although that member is healthy", m, other)
 		case c == disabled && !said.Unfit:
-			r.failIn(g, TrueStatus, "%v does not say that %v is unfit", m, other)
+			r.failIn(g, TrueStatus, "%v does not report %v as unfit, although a fault keeps that member from serving", m, other)
 		}
 		r.checkTroubleNamed(m, other, said.Trouble, s.Leader)
 	}
@@ -231,9 +233,10 @@ func (r *trialsRun) checkTroubleNamed(m, other *machineMember, trouble string, l
 		f.named = f.named || f.group == g
 		switch {
 		case trouble == "" || !strings.Contains(trouble, causes[f.kind]):
-			r.failIn(g, TrueStatus, "%v does not name the trouble of %v", m, other)
+			r.failIn(g, TrueStatus, "%v reports the trouble %q for %v, which does not name that member's fault (%s)", m, trouble, other, f.kind)
 		case leader == other.host.id:
-			r.failIn(g, cluster.Progress, "%v still leads", other)
+			r.failIn(g, cluster.Progress, "%v still leads despite its fault (%s); it should have transferred leadership to a healthy member",
+				other, f.kind)
 		}
 	}
 }

@@ -113,7 +113,7 @@ func (t *machineTruth) checkApplied(m *machineMember) (pieces bool) {
 func (t *machineTruth) observe(m *machineMember) {
 	pieces := t.checkApplied(m)
 	if pieces && t.r.failure == nil && !m.sim.Damaged() {
-		t.checkRead(m, 0, "a look during a restore")
+		t.checkRead(m, 0, "a read during a restore")
 	}
 	t.checkReplay(m)
 	t.consume(m)
@@ -159,7 +159,7 @@ func (t *machineTruth) ended(m *machineMember, err error) {
 func (t *machineTruth) applied(m *machineMember, e simhost.Entry) {
 	switch {
 	case e.Index > t.last()+1:
-		t.r.fail(cluster.StateMachineSafety, "%v has applied the entry at %d, but no member has applied the one at %d", m, e.Index, t.last()+1)
+		t.r.fail(cluster.StateMachineSafety, "%v has applied index %d, but no member has applied the earlier index %d", m, e.Index, t.last()+1)
 		return
 	case e.Index == t.last()+1:
 		t.append(m, e)
@@ -167,17 +167,17 @@ func (t *machineTruth) applied(m *machineMember, e simhost.Entry) {
 	known := &t.entries[e.Index-1]
 	sameEntry := e.Term == known.Term && e.Tag == known.Tag && bytes.Equal(e.Command, known.Command)
 	if !sameEntry {
-		t.r.fail(cluster.StateMachineSafety, "%v and %v have applied different entries at %d: %s of term %d and %s of term %d",
+		t.r.fail(cluster.StateMachineSafety, "%v and %v have applied different entries at index %d: %s of term %d and %s of term %d",
 			known.by, m, e.Index, show(known.Command), known.Term, show(e.Command), e.Term)
 		return
 	}
 	skipped := e.IsCommand && !e.Ran
 	maySkip := e.Damaged || t.r.persistent
 	if skipped && !maySkip {
-		t.r.fail(AppliedOnce, "%v has not executed %s, the entry at %d", m, show(e.Command), e.Index)
+		t.r.fail(AppliedOnce, "%v has skipped the committed command %s at index %d, instead of applying it", m, show(e.Command), e.Index)
 	}
 	if e.Ran && !contract.Equal(known.Result, e.Result) {
-		t.r.fail(SingleCopy, "on %v, the command %s at %d has the result %s; a single copy of the state machine answers %s",
+		t.r.fail(SingleCopy, "on %v, the command %s at index %d has the result %s, but a single copy of the state machine returns %s",
 			m, show(e.Command), e.Index, show(e.Result), show(known.Result)+contract.Where(known.Result, e.Result))
 	}
 }
@@ -205,7 +205,7 @@ func (t *machineTruth) place(c *machineClient) (index uint64) {
 	for _, tag := range c.call.Tags() {
 		at := t.places[tag]
 		if index > 0 && at > 0 {
-			t.r.fail(AppliedOnce, "%s on %v was applied twice, at %d and %d", c.describe(), c.member, index, at)
+			t.r.fail(AppliedOnce, "%s on %v was applied twice, at indexes %d and %d", c.describe(), c.member, index, at)
 		}
 		index = max(index, at)
 	}
@@ -234,13 +234,14 @@ func (t *machineTruth) tookEffect(c *machineClient, result any) {
 	index := t.place(c)
 	switch {
 	case index == 0:
-		t.r.fail(AppliedOnce, "%s on %v was answered with %s, but no member has applied it", c.describe(), c.member, show(result))
+		t.r.fail(AppliedOnce, "%s on %v was acknowledged with the result %s, but no member has applied it", c.describe(), c.member, show(result))
 		return
 	case index <= c.knownIndex:
-		t.r.fail(cluster.Linearizability, "%s on %v is at %d in the log, although its client already knew the effect of the entry at %d", c.describe(), c.member, index, c.knownIndex)
+		t.r.fail(cluster.Linearizability, "%s on %v is at index %d, but must come after index %d, whose effect a client had seen before it was sent",
+			c.describe(), c.member, index, c.knownIndex)
 	}
 	if known := t.entries[index-1]; c.what == eventDo && !contract.Equal(known.Result, result) {
-		t.r.fail(SingleCopy, "%v has answered %s, which is at %d in the log, with %s; a single copy of the state machine answers %s",
+		t.r.fail(SingleCopy, "%v has responded to %s (index %d) with %s, but a single copy of the state machine returns %s",
 			c.member, c.describe(), index, show(result), show(known.Result)+contract.Where(known.Result, result))
 	}
 	t.highest = max(t.highest, index)
@@ -252,7 +253,8 @@ func (t *machineTruth) tookEffect(c *machineClient, result any) {
 func (t *machineTruth) checkRead(m *machineMember, minIndex uint64, what string) {
 	at := m.sim.Applied()
 	if at < minIndex {
-		t.r.fail(cluster.Linearizability, "%s on %v sees the log up to %d, although a client already knew the effect of the entry at %d", what, m, at, minIndex)
+		t.r.fail(cluster.Linearizability, "%s on %v is stale: it sees the log up to index %d, "+
+			"although a client had already seen the effect of index %d", what, m, at, minIndex)
 		return
 	}
 	if t.r.Read == nil {
@@ -262,8 +264,8 @@ func (t *machineTruth) checkRead(m *machineMember, minIndex uint64, what string)
 	var have any
 	m.sim.See(func(machine any) { have = t.r.Read(machine) })
 	if !contract.Equal(want, have) {
-		t.r.fail(SingleCopy, "%s on %v after the entry at %d sees %s; "+
-			"a single copy of the state machine shows %s", what, m, at, show(have), show(want)+contract.Where(want, have))
+		t.r.fail(SingleCopy, "%s on %v after index %d sees %s, but a single copy of the state machine shows %s",
+			what, m, at, show(have), show(want)+contract.Where(want, have))
 	}
 }
 
@@ -286,11 +288,12 @@ func (t *machineTruth) stateAt(index uint64) any {
 // must have applied the whole log.
 func (t *machineTruth) checkEnd() {
 	if t.last() < t.highest {
-		t.r.fail(cluster.LeaderCompleteness, "the log ends at %d, although a client knows the effect of the entry at %d", t.last(), t.highest)
+		t.r.fail(cluster.LeaderCompleteness, "acknowledged entries are lost: the log ends at index %d, "+
+			"although a client has seen the effect of index %d", t.last(), t.highest)
 	}
 	for _, m := range t.group.members {
 		if m.sim != nil && t.group.has(m) && !t.group.stranded() && m.lost == nil {
-			t.checkRead(m, t.last(), "a read at the end")
+			t.checkRead(m, t.last(), "the final read")
 		}
 	}
 	t.checkOrder()
@@ -316,9 +319,11 @@ func (t *machineTruth) checkOutcomes() {
 		deposed := c.lead != nil && errors.Is(c.err, replica.ErrDeposed)
 		switch {
 		case lossless && !gaveUp && !deposed:
-			t.r.fail(AppliedOnce, "%s on %v has no result, although no member was down, removed, or needed a snapshot: %v", c.describe(), c.member, c.err)
+			t.r.fail(AppliedOnce, "%s on %v has failed, although no member was down, removed, or needed a snapshot: %v",
+				c.describe(), c.member, c.err)
 		case errors.Is(c.err, replica.ErrNoEffect) && index > 0:
-			t.r.fail(AppliedOnce, "%s on %v was applied at %d, although its client got the error: %v", c.describe(), c.member, index, c.err)
+			t.r.fail(AppliedOnce, "%s on %v was applied at index %d, although its client got ErrNoEffect: %v",
+				c.describe(), c.member, index, c.err)
 		case errors.Is(c.err, replica.ErrNoEffect) || errors.Is(c.err, replica.ErrUnknownOutcome):
 		default:
 			t.r.fail(AppliedOnce, "%s on %v returned an error that is neither ErrNoEffect nor ErrUnknownOutcome: %v", c.describe(), c.member, c.err)

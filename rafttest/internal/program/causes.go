@@ -62,9 +62,9 @@ func (q *inquiry) earlyAnswer() diagnosis {
 		}
 		when, other := circumstancesOf(write), ""
 		if when.answer.Orphans > when.call.Orphans {
-			other = "; during that call, it applied a proposal from before its restart"
+			other = "; during that call, the member applied a proposal from before its restart"
 		}
-		return q.suspect(rule.AnswerAfterApply, "member %d answered Do(%s) at %.3fs, before any Ready had that command as committed%s",
+		return q.suspect(rule.AnswerAfterApply, "member %d acknowledged Do(%s) at %.3fs, before any Ready had that command as committed%s",
 			when.member, quoteShort(inputOf(write).Data), when.at.Seconds(), other)
 	}
 	return diagnosis{}
@@ -89,8 +89,8 @@ func (q *inquiry) orphanAnswer() diagnosis {
 	if !isDoubted(q.first) || !slices.ContainsFunc(q.ops, showsState) || !q.fits(ops, theEnd) {
 		return diagnosis{}
 	}
-	return q.suspect(rule.AnswerAfterApply, "during that call, member %d applied a proposal from before its restart. "+
-		"Its later answers are right: did the call get the result of that proposal?", when.member)
+	return q.suspect(rule.AnswerAfterApply, "during the call with the wrong result, member %d applied a proposal from before its restart. "+
+		"Its later responses are right: did the call get the result of that proposal?", when.member)
 }
 
 // emptyResult applies only to the first write that succeeds without a result. After that, the Model is known to expect some.
@@ -130,11 +130,12 @@ func (q *inquiry) staleRead() diagnosis {
 	d := q.blame(isDoubted)
 	wrong := d.wrong
 	when := circumstancesOf(wrong)
-	had := fmt.Sprintf("with the entries up to %d", when.answer.Applying)
+	had := fmt.Sprintf("with the entries up to index %d", when.answer.Applying)
 	if when.answer.Applying >= when.call.Committed {
-		had = fmt.Sprintf("when it had acknowledged the applied entries only up to %d", when.answer.Applied)
+		had = fmt.Sprintf("when it had acknowledged the applied entries only up to index %d", when.answer.Applied)
 	}
-	f := rule.ReadAfterIndex.Findingf("member %d answered %s, but entry %d was committed before the read began", when.member, had, when.call.Committed)
+	f := rule.ReadAfterIndex.Findingf("member %d served a read %s, but entry %d was committed before the read began",
+		when.member, had, when.call.Committed)
 	isLaterTerm := func(op porcupine.Operation) bool {
 		return op.Return < wrong.Call && circumstancesOf(op).answer.Term > when.answer.Term
 	}
@@ -173,8 +174,8 @@ func (q *inquiry) lateState() diagnosis {
 		if q.fits(ops, theEnd) {
 			d := q.blame(isSame)
 			later := circumstancesOf(q.ops[i])
-			d.suspects = []rule.Finding{rule.ReadAfterIndex.Findingf("member %d answered with an old state. At %.3fs, it answered %s, although no write had begun in between",
-				later.member, later.at.Seconds(), quoteShort(q.ops[i].Output.([]byte)))}
+			d.suspects = []rule.Finding{rule.ReadAfterIndex.Findingf("member %d served a read from an old state. At %.3fs, it returned %s, "+
+				"although no write had begun in between", later.member, later.at.Seconds(), quoteShort(q.ops[i].Output.([]byte)))}
 			return d
 		}
 	}
@@ -198,8 +199,9 @@ func (q *inquiry) lateRestore() (d diagnosis) {
 				return diagnosis{} // the program's reads are stale without a restore too
 			}
 			if last, when := restores[len(restores)-1], circumstancesOf(read); last.IsSnapshot && d.suspects == nil {
-				d = q.suspect(rule.AckEveryReady, "member %d had acknowledged the snapshot at index %d, but answered Query(%s) from an older state at %.3fs. "+
-					"Later its answer was right: does it call Advance or AckApply while it still restores in the background?",
+				d = q.suspect(rule.AckEveryReady, "member %d had acknowledged the snapshot at index %d, "+
+					"but served Query(%s) from an older state at %.3fs. Later its response was right: "+
+					"does it call Advance or AckApply while it still restores in the background?",
 					when.member, last.Index, quoteShort(inputOf(read).Data), when.at.Seconds())
 				d.suspects[0].Fix = "Finish the restore before you acknowledge the snapshot, and before you apply later entries. " +
 					"If another goroutine restores, call AckAppend in place of Advance, and let that goroutine apply and call AckApply."
@@ -250,7 +252,7 @@ func (q *inquiry) falseDrop() diagnosis {
 	if !fits {
 		return diagnosis{}
 	}
-	return q.suspect(rule.ProposeOnce, "member %d returned ErrProposalDropped for Do(%s), but the answers would fit if it was applied",
+	return q.suspect(rule.ProposeOnce, "member %d returned ErrProposalDropped for Do(%s), but the responses suggest that this command was applied",
 		circumstancesOf(write).member, quoteShort(inputOf(write).Data))
 }
 
@@ -271,7 +273,8 @@ func (q *inquiry) repeatedCommand() diagnosis {
 		return diagnosis{}
 	}
 	r := write.Metadata.(repetition)
-	return q.suspect(rule.ProposeOnce, "the committed entries %d and %d have the same data, and the answers would fit if Do(%s) of member %d was applied more than once",
+	return q.suspect(rule.ProposeOnce, "the committed entries %d and %d have the same data, "+
+		"and the responses suggest that Do(%s) of member %d was applied more than once",
 		r.Earlier, r.Index, quoteShort(inputOf(write).Data), r.member)
 }
 
@@ -304,8 +307,8 @@ func (q *inquiry) secondProposal() diagnosis {
 	if !fits {
 		return diagnosis{}
 	}
-	return q.suspect(rule.ProposeOnce, "during Do(%s), member %d proposed more commands than it got, and the answers would fit if that one was applied more than once",
-		quoteShort(inputOf(write).Data), circumstancesOf(write).member)
+	return q.suspect(rule.ProposeOnce, "during Do(%s), member %d proposed more commands than clients gave it, "+
+		"and the responses suggest that this one was applied more than once", quoteShort(inputOf(write).Data), circumstancesOf(write).member)
 }
 
 // surplus returns how many more proposals than writes began on a member during a write.
@@ -360,8 +363,9 @@ func (q *inquiry) outvoted(isDoubted func(porcupine.Operation) bool) diagnosis {
 	isContradicted := slices.ContainsFunc(q.ops, func(op porcupine.Operation) bool { return isAnswered(op) && op.Call > wrong.Return && !isDoubted(op) })
 	staysWrong := !q.fits(q.without(func(op porcupine.Operation) bool { return isDoubted(op) && op.Call < wrong.Return }), theEnd)
 	if when.call.Watched() && isContradicted && staysWrong && !q.undecided && !isBehind(wrong) && len(q.restoresBefore(wrong)) == 0 {
-		d.suspects = []rule.Finding{rule.ApplyInOrder.Findingf("only member %d gives wrong answers, and it has neither restarted nor got a snapshot "+
-			"since the first of these writes: does it apply each entry once, and deterministically?", when.member)}
+		d.suspects = []rule.Finding{rule.ApplyInOrder.Findingf("only member %d gives wrong responses, "+
+			"and it has neither restarted nor received a snapshot since the first of these writes: does it apply each entry once, "+
+			"and deterministically?", when.member)}
 	}
 	return d
 }
@@ -433,7 +437,7 @@ func isDoubtful(r watch.Restore) bool { return r.Replays || r.AssumesSnapshot }
 func (q *inquiry) describeRestore(r watch.Restore, wrong porcupine.Operation, isDoubted func(porcupine.Operation) bool) rule.Finding {
 	isLater := func(op porcupine.Operation) bool { return isDoubted(op) && op.Return >= wrong.Return }
 	f := r.Finding
-	f.Text += fmt.Sprintf(". No later call shows that it had the right answer to %s", quoteShort(inputOf(wrong).Data))
+	f.Text += fmt.Sprintf(". No later call shows that it had the right response to %s", quoteShort(inputOf(wrong).Data))
 	question := fmt.Sprintf("was its state exactly that of entry %d?", r.Index)
 	if r.IsSnapshot {
 		question = "was the snapshot complete, and did it replace the whole state before it was acknowledged?"
@@ -442,10 +446,10 @@ func (q *inquiry) describeRestore(r watch.Restore, wrong porcupine.Operation, is
 	}
 	switch {
 	case q.isOld(wrong, isLater):
-		f.Text += ". Its answer is that of an older state"
+		f.Text += ". Its response is that of an older state"
 	case q.isAhead(r, wrong, isLater):
-		f.Text += ". Its answer would fit if it had applied some commands twice"
-		question = fmt.Sprintf("did the restored state already have entries after %d?", r.Index)
+		f.Text += ". Its response suggests that it has applied some commands twice"
+		question = fmt.Sprintf("did the restored state already have entries after index %d?", r.Index)
 		if r.IsSnapshot {
 			f.Rule = rule.SnapshotMatchesIndex
 		}

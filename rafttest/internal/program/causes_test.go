@@ -93,7 +93,7 @@ func TestAnUnknownBugGetsNoHint(t *testing.T) {
 			cfg.Only, cfg.Seed = "crashAll breakConnections installSnapshot", uint64(i)
 			f := program.Run(t, cfg).Failure
 			require.NotNil(t, f, habit)
-			assert.Regexp(t, `does not fit:\s.*= "1\d\d"`, f.Text)
+			assert.Regexp(t, `the Model rejects:\s.*= "1\d\d"`, f.Text)
 			assert.Empty(t, f.Suspects, "%s, seed %d: %v", habit, i, f)
 		}
 	}

@@ -44,9 +44,9 @@ func TestContractClaims(t *testing.T) {
 		{rule.ApplyInOrder, "ignores Ready.Snapshot", ""},
 		{rule.KeepRunning, "waits for a full queue", ""},
 		{rule.FinishFetches, "RawNode, no TakeFetches", "TakeFetches was not called"},
-		{rule.FinishFetches, "RawNode, drops some results", "Fetched has not got its result"},
-		{rule.FinishFetches, "RawNode, drops failed results", `Fetch for member \d, but Fetched has not`},
-		{rule.FinishFetches, "RawNode, drops results of earlier terms", "Fetch of entries to apply, but Fetched has not"},
+		{rule.FinishFetches, "RawNode, drops some results", "the result was never passed to Fetched"},
+		{rule.FinishFetches, "RawNode, drops failed results", `Fetch for member \d, but the result was never passed to Fetched`},
+		{rule.FinishFetches, "RawNode, drops results of earlier terms", "Fetch of entries to apply, but the result was never passed to Fetched"},
 		{rule.ProposeOnce, "proposes again", ""},
 		{rule.ProposeOnce, "calls a timeout a drop", ""},
 		{rule.AnswerAfterApply, "answers at once", ""},
@@ -63,7 +63,7 @@ func TestContractClaims(t *testing.T) {
 			{rule.ResumeAtApplied, "no Applied", "restarted with a snapshot at index"},
 			{rule.SyncBeforeAck, "RawNode, sends acks before the write, slow syncs", ""},
 			{rule.AckEveryReady, "no AckApply", "was asked to apply"},
-			{rule.KeepRunning, "no ticks after a restart", "gets no ticks"},
+			{rule.KeepRunning, "no ticks after a restart", "gets no calls of Tick"},
 			{rule.DeliverEventually, "one sender for all peers", ""},
 		}...)
 	}

@@ -42,8 +42,10 @@ const (
 // TimeProblem says why no program can pass with the times of a Config. It is empty if one can.
 func (cfg Config) TimeProblem() string {
 	switch {
-	case cfg.SyncTime < 0 || cfg.Timeout < 0:
-		return "Program.SyncTime and Program.Timeout must not be negative"
+	case cfg.SyncTime < 0:
+		return fmt.Sprintf("Program.SyncTime is %v, but must not be negative", cfg.SyncTime)
+	case cfg.Timeout < 0:
+		return fmt.Sprintf("Program.Timeout is %v, but must not be negative", cfg.Timeout)
 	case cfg.SyncTime > longestWait:
 		return fmt.Sprintf("Program.SyncTime is %v, but must be at most %v: a few milliseconds are enough", cfg.SyncTime, longestWait)
 	case cfg.Timeout > longestWait:

@@ -257,7 +257,8 @@ func (r *run) requireWork(f *diskFailure) {
 	// If only the leader serves, no call shows that the loop of a follower has ended.
 	saves := func() bool { return p.Crashed() || !s.status().Writing }
 	if patience := r.clock.patience(); !r.await(float64(patience)/float64(r.clock.units(1)), saves) {
-		r.fail(rule.Recovery.Findingf("for %v %s, that member acknowledges no write", patience, when), r.suspectIdleProcess()...)
+		r.fail(rule.Recovery.Findingf("for %v %s, that member has neither acknowledged a write nor stopped",
+			patience, when), r.suspectIdleProcess()...)
 	}
 	if !p.Crashed() {
 		r.audit()

@@ -95,7 +95,7 @@ func (f *diskFailure) cause() (rule.Rule, string) {
 	cut := f.cut.Load()
 	switch isLost := cut != nil && hasDroppedData(cut.files, cut.opened); {
 	case isLost && cut.process != f.process:
-		return rule.SyncAtStart, "a later process read the data of that sync, and did not write it again"
+		return rule.SyncAtStart, "a later process read the data of that failed sync, and did not write it again"
 	case isLost && f.repeated.Load():
 		return rule.NeverRetrySync, "the same process synced again and went on, but did not write the data again"
 	case isLost:

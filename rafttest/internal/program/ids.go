@@ -28,9 +28,9 @@ func (ids *raftIDs) learn(server, id uint64) error {
 	defer ids.mu.Unlock()
 	switch earlier, other := ids.byServer[server], ids.servers[id]; {
 	case id == raft.None:
-		return fmt.Errorf("the member at %s passed a Config without an ID to Server.Watch", addressOf(server))
+		return fmt.Errorf("the member at %s passed a Config without an ID to Server.Watch: set Config.ID first", addressOf(server))
 	case earlier != raft.None && earlier != id:
-		return fmt.Errorf("member %d passed a Config with ID %d to Server.Watch: derive the id from Server.ID, "+
+		return fmt.Errorf("member %d passed a Config with a different ID (%d) to Server.Watch than before: derive the id from Server.ID, "+
 			"or store it and sync it before that call", earlier, id)
 	case other != 0 && other != server:
 		return fmt.Errorf("the members at %s and %s both passed a Config with ID %d to Server.Watch: use Server.ID, or another unique id",
@@ -96,7 +96,7 @@ func (p *process) learnID(id uint64) (ok bool) {
 	switch f := p.meetsFlip(); {
 	case err == nil:
 	case f != nil:
-		p.server.run.fail(f.blame(fmt.Sprintf("member %d restarts with the id %d", p.server.name(), id)))
+		p.server.run.fail(f.blame(fmt.Sprintf("member %d restarts with the wrong id %d", p.server.name(), id)))
 	default:
 		p.server.run.fail(rule.Setup.Findingf("%v", err))
 	}

@@ -80,7 +80,7 @@ func TestInquiryBlamesTheWrongAnswer(t *testing.T) {
 			if d.explanation == "" {
 				d.explanation = verdict.Explanation
 			}
-			fitting, wrong, _ := strings.Cut(d.explanation, "does not fit:")
+			fitting, wrong, _ := strings.Cut(d.explanation, "the Model rejects:")
 			assert.Contains(t, wrong, tt.wrong)
 			assert.NotContains(t, fitting, tt.wrong)
 			var cause rule.Rule

@@ -232,7 +232,7 @@ func (p *page) markFailure(f *Failure, at time.Duration, wrong int) {
 	place := wrong
 	if wrong >= 0 {
 		rest = text
-		headline = fmt.Sprintf("member %d gives an answer that does not fit: %s", p.Events[wrong].Member, p.Events[wrong].Text)
+		headline = fmt.Sprintf("member %d gives a response that is not linearizable: %s", p.Events[wrong].Member, p.Events[wrong].Text)
 	} else {
 		e := trace.Event{At: uint64(at.Microseconds()), Kind: trace.Fail, Member: p.memberIn(headline), Text: headline}
 		place = len(p.Events)

@@ -184,7 +184,7 @@ func TestTraceOfAHang(t *testing.T) {
 		time.Sleep(time.Second)
 		return program.Process{}, nil
 	}}).Trace
-	assert.Regexp(t, "^virtual time stands still, because of: .*page_test.go", marked(tr).Text)
+	assert.Regexp(t, "^virtual time \\(testing/synctest\\) cannot advance, because of these goroutines: .*page_test.go", marked(tr).Text)
 	assert.Contains(t, tr.Violation.Detail, "Fix: This is a deadlock")
 	assert.Equal(t, 2, wordsOf(tr)["start"])
 }
@@ -300,7 +300,7 @@ func TestPageOfAProgramKeepsMarkupAsText(t *testing.T) {
 		const errors = find('fails: </script>');
 		return {...first, note, errors, images: images + all('img').length, scripts: all('script').length};
 	`, &got)
-	assert.Regexp(t, `^Linearizabilityat \d+\.\d+s: member \d gives an answer that does not fit: #\d+ Query\("k\d+</script>`, got.Banner)
+	assert.Regexp(t, `^Linearizabilityat \d+\.\d+s: member \d gives a response that is not linearizable: #\d+ Query\("k\d+</script>`, got.Banner)
 	assert.Contains(t, got.Banner, fmt.Sprintf("= %q", markup))
 	assert.Contains(t, got.Row, fmt.Sprintf("= %q", markup))
 	assert.Regexp(t, `(?s)not linearizable.*before that.*s member \d (is killed|loses power|shuts down)`, got.Details)

@@ -154,7 +154,7 @@ func (rec *recording) call(s *server, in cluster.Operation, call *circumstances)
 func describeOutcome(answer []byte, err error) string {
 	switch {
 	case errors.Is(err, errDown):
-		return " gets no answer"
+		return " gets no response"
 	case err != nil:
 		return " fails: " + watch.Clip(fmt.Sprint(err))
 	}

@@ -147,7 +147,7 @@ func (r *run) judgeSilence() {
 	if stall.Dialed {
 		direction = "dialed to"
 	}
-	r.fail(rule.CloseSilentConnections.Findingf("member %d kept a silent connection that it had %s member %d, although its writes there got "+
-		"no answer for %v. The cluster recovered only when the test reset the silent connections. Until then: %.300v",
+	r.fail(rule.CloseSilentConnections.Findingf("member %d kept a silent connection that it had %s member %d, "+
+		"although its writes there got no response for %v. The cluster recovered only when the test reset the silent connections. Until then: %.300v",
 		r.nameOf(stall.From), direction, r.nameOf(stall.To), stall.Lasted.Round(time.Second), problem))
 }

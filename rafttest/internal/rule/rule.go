@@ -78,7 +78,7 @@ var Fixes = map[Rule]string{
 	CheckDiskErrors:       "Check the error of each write, sync, creation and rename, in every file. After one, stop the member, and acknowledge or delete nothing that relies on that operation.",
 	NeverRetrySync:        "After a failed sync, stop the member, or write the data again. A second sync succeeds without writing it.",
 	StopOrRecover:         "After a disk error, either end the whole process, or resume all work once the disk works. Do not let only a loop or a worker end. In the test, pass the error to Server.Fail.",
-	DetectCorruption:      "Give all data in every file a checksum, and check it at each read. Take a bad record for a torn write only if nothing proves that it was synced. Otherwise stop, or refuse to start.",
+	DetectCorruption:      "Give all data in every file a checksum, and check it at each read. Treat a corrupt record as a torn write only if nothing proves that it was synced. Otherwise stop, or refuse to start.",
 
 	SamePeers:        "Bootstrap all initial members with the same peers. Start a member that joins later with RestartNode.",
 	ResumeAtApplied:  "At start, restore the stored snapshot if it is ahead of the state machine. Then set Config.Applied to the last applied index, and let InitialState return the ConfState of that index.",
@@ -99,7 +99,7 @@ var Fixes = map[Rule]string{
 	DeliverEventually:    "Give each peer its own queue, reconnect after errors, read with io.ReadFull, learn the addresses of new members, and carry messages of every type and size.",
 	ReportSnapshots:      "Call ReportSnapshot for each MsgSnap, also if you drop it or cannot connect.",
 
-	CloseSilentConnections: "Let the peer answer with pings or receipts, also for a snapshot. If none comes for some seconds, close the connection and dial again. A write deadline is not enough, nor is a timeout that keeps the connection, as in gRPC and HTTP/2.",
+	CloseSilentConnections: "Let the peer respond with pings or acknowledgements, also for a snapshot. If none comes for some seconds, close the connection and dial again. A write deadline is not enough, nor is a timeout that keeps the connection, as in gRPC and HTTP/2.",
 
 	SameCommittedEntries: "Check that no member has lost or edited its log. Another group, a restored backup or a forced cluster needs a new Watch.",
 	Linearizability:      "",

@@ -98,11 +98,11 @@ func (s *Schedule) WriteGoTest(w io.Writer, t GoTest) error {
 		"OwnWorkload": s.Workload != nil && t.Workload == "",
 	})
 	if err != nil {
-		return fmt.Errorf("rafttest: writing a test: %w", err)
+		return fmt.Errorf("rafttest: cannot generate the Go test of a schedule: %w", err)
 	}
 	file, err := format.Source([]byte(b.String()))
 	if err != nil {
-		return fmt.Errorf("rafttest: writing a test: %w", err)
+		return fmt.Errorf("rafttest: the generated test is not valid Go; check the fields of GoTest: %w", err)
 	}
 	_, err = w.Write(file)
 	return err

@@ -90,7 +90,7 @@ func TestLegalSchedulesBreakNoRule(t *testing.T) {
 
 func TestReplayRefusesTooManyMembers(t *testing.T) {
 	_, err := parse(t, "\nmembers: 10\n").Replay()
-	require.EqualError(t, err, "rafttest: Options.Setup.Members: 10 is not in [1, 9]")
+	require.EqualError(t, err, "rafttest: Options.Setup.Members: must be from 1 to 9, but is 10")
 }
 
 func TestReplayStopsInTheMiddle(t *testing.T) {

@@ -29,7 +29,7 @@ import (
 const scheduleTitle = "raft schedule 1"
 
 // ErrSchedule is matched by errors about the text of a schedule.
-var ErrSchedule = errors.New("rafttest: not a schedule")
+var ErrSchedule = errors.New("rafttest: invalid schedule")
 
 func (s *Schedule) settings() []cluster.Setting {
 	return append([]cluster.Setting{
@@ -72,7 +72,7 @@ func parseImpaired(text string) (list []Impaired, err error) {
 			return nil, err
 		}
 		if how == "" || !slices.Contains(cluster.ImpairmentNames[:], how) {
-			return nil, fmt.Errorf("%q is not an impairment of a member", how)
+			return nil, fmt.Errorf("unknown impairment %q: must be down, deaf, mute or stalled", how)
 		}
 		list = append(list, Impaired{Member: n, How: how})
 	}
@@ -125,7 +125,7 @@ func Parse(r io.Reader) (*Schedule, error) {
 			name, value, _ := strings.Cut(text, ": ")
 			i := slices.IndexFunc(settings, func(set cluster.Setting) bool { return set.Name == name })
 			if i < 0 {
-				err = fmt.Errorf("there is no setting %q", name)
+				err = fmt.Errorf("unknown setting %q", name)
 			} else {
 				err = settings[i].Read(value)
 			}

@@ -21,18 +21,18 @@ func TestParseNamesTheWrongLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                       "the text is empty",
 		"hello":                                  `line 1: the schedule does not begin with "raft schedule 1"`,
-		scheduleTitle + "\nweight: 3":            `line 2: there is no setting "weight"`,
+		scheduleTitle + "\nweight: 3":            `line 2: unknown setting "weight"`,
 		scheduleTitle + "\nmembers: x":           `line 2: strconv.ParseUint: parsing "x"`,
-		scheduleTitle + "\n\nsleep 3":            `line 3: there is no action "sleep"`,
-		scheduleTitle + "\n\ntick 1 n:1000001":   "1000001 is more than 1000000",
+		scheduleTitle + "\n\nsleep 3":            `line 3: unknown action "sleep"`,
+		scheduleTitle + "\n\ntick 1 n:1000001":   "argument n (1000001) must be at most 1000000",
 		scheduleTitle + "\n\ntick x":             `line 3: "x" is not a number`,
-		scheduleTitle + "\n\ntick 1 now":         `the action has no argument "now"`,
-		scheduleTitle + "\n\npropose 1":          "op or data is missing",
-		scheduleTitle + "\n\nchange 1 soon":      `"soon" is not a transition`,
-		scheduleTitle + "\n\nchange 1 auto 4":    `"4" is not a change`,
-		scheduleTitle + "\n\ndeliver 1 MsgApp":   `"1" is not two numbers with -> between them`,
-		scheduleTitle + "\n\ndeliver 1->2 App":   `there is no message "App"`,
-		scheduleTitle + "\n\n" + `read 1 data:"`: "a quoted text does not end",
+		scheduleTitle + "\n\ntick 1 now":         `unknown argument "now" of the action`,
+		scheduleTitle + "\n\npropose 1":          "a proposal or a read needs the argument op or data",
+		scheduleTitle + "\n\nchange 1 soon":      `unknown transition "soon" of a configuration change`,
+		scheduleTitle + "\n\nchange 1 auto 4":    `invalid configuration change "4"`,
+		scheduleTitle + "\n\ndeliver 1 MsgApp":   `"1" must be two numbers separated by "->"`,
+		scheduleTitle + "\n\ndeliver 1->2 App":   `unknown message type "App"`,
+		scheduleTitle + "\n\n" + `read 1 data:"`: "a quoted string has no closing quote",
 	} {
 		_, err := Parse(strings.NewReader(text))
 		require.ErrorIs(t, err, ErrSchedule)

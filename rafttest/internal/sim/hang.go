@@ -47,7 +47,8 @@ func (s *simulation) stayWithHangingReads() {
 	lags := func(id uint64) bool { return s.c.Member(id).Applied < goal }
 	if !s.Wait(hangBound, func() bool { return !slices.ContainsFunc(lagging, lags) }) {
 		s.c.Fail(&cluster.Violation{Rule: cluster.Progress, Members: []uint64{lead.ID},
-			Detail: fmt.Sprintf("members %v do not all apply entry %d while the reads of member %d hang", lagging, goal, lead.ID)})
+			Detail: fmt.Sprintf("members %v do not all apply index %d while the disk reads of the leader, member %d, hang; "+
+				"the cluster must still commit", lagging, goal, lead.ID)})
 	} else if len(lead.Fetches) > 0 {
 		s.c.Mark(marks.HangingReadsOvercome)
 	}

@@ -116,7 +116,7 @@ func (f *Faults) Validate() error {
 		switch rate := value.Interface().(type) {
 		case time.Duration:
 			if rate < 0 {
-				reason = rate.String() + " is negative"
+				reason = "must not be negative, but is " + rate.String()
 			}
 		case float64:
 			most := float64(mostFaults)
@@ -124,9 +124,9 @@ func (f *Faults) Validate() error {
 				most = 1
 			}
 			if field.Name == "Drift" && !(rate >= 0 && rate < 1) {
-				reason = fmt.Sprintf("%v is not in [0, 1)", rate)
+				reason = fmt.Sprintf("must be at least 0 and less than 1, but is %v", rate)
 			} else if !(rate >= 0 && rate <= most) { // this also refuses NaN
-				reason = fmt.Sprintf("%v is not in [0, %v]", rate, most)
+				reason = fmt.Sprintf("must be from 0 to %v, but is %v", most, rate)
 			}
 		}
 		if reason != "" {

@@ -65,7 +65,7 @@ func (p *Pulse) Doing() string {
 	case 0:
 		return "the start of the cluster"
 	case judging:
-		return "the answers to the clients are being checked"
+		return "the responses to the clients are being checked"
 	case cluster.ActDeliver, cluster.ActDrop, cluster.ActDuplicate:
 		return kind.String() + " " + itoa(from) + "->" + itoa(to) + " " + raftpb.MessageType(doing>>8&0xff).String()
 	}

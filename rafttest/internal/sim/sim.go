@@ -194,7 +194,8 @@ const maxEvents = 2_000_000
 func (s *simulation) runUntil(end uint64) {
 	for s.c.Violation == nil && len(s.queue.events) > 0 && s.queue.events[0].at <= end {
 		if n := s.events - s.roundBegan; n > maxEvents {
-			s.c.Fail(&cluster.Violation{Rule: cluster.Calm, Detail: "messages seem to cause new messages forever: " + itoa(n) + " events in one round"})
+			s.c.Fail(&cluster.Violation{Rule: cluster.Calm,
+				Detail: "message storm: messages seem to cause new messages forever, with " + itoa(n) + " events in one round"})
 			return
 		}
 		if s.options.Pulse.isStopped() {

@@ -168,17 +168,17 @@ func TestEachNumberOfMembersIsSimulated(t *testing.T) {
 
 func TestInvalidOptionsAreRefused(t *testing.T) {
 	_, err := newSimulation(Options{Members: 10})
-	require.EqualError(t, err, "rafttest: Options.Members: 10 is not in [1, 9]")
+	require.EqualError(t, err, "rafttest: Options.Members: must be from 1 to 9, but is 10")
 	_, err = newSimulation(Options{Setup: &cluster.Setup{ElectionTick: 1}})
 	require.ErrorContains(t, err, "ElectionTick")
 	_, err = newSimulation(Options{Faults: &Faults{Drop: 2}})
-	require.EqualError(t, err, "rafttest: Options.Faults.Drop: 2 is not in [0, 1]")
+	require.EqualError(t, err, "rafttest: Options.Faults.Drop: must be from 0 to 1, but is 2")
 	_, err = newSimulation(Options{Faults: &Faults{Crash: math.NaN()}})
-	require.EqualError(t, err, "rafttest: Options.Faults.Crash: NaN is not in [0, 1000]")
+	require.EqualError(t, err, "rafttest: Options.Faults.Crash: must be from 0 to 1000, but is NaN")
 	_, err = newSimulation(Options{Faults: &Faults{Drift: 1}})
-	require.EqualError(t, err, "rafttest: Options.Faults.Drift: 1 is not in [0, 1)")
+	require.EqualError(t, err, "rafttest: Options.Faults.Drift: must be at least 0 and less than 1, but is 1")
 	_, err = newSimulation(Options{Faults: &Faults{Delay: -1}})
-	require.EqualError(t, err, "rafttest: Options.Faults.Delay: -1ns is negative")
+	require.EqualError(t, err, "rafttest: Options.Faults.Delay: must not be negative, but is -1ns")
 	for seed := range uint64(1_000) {
 		require.NoError(t, DrawFaults(seed).Validate())
 	}
@@ -210,7 +210,7 @@ func TestPulseShowsTheProgress(t *testing.T) {
 	require.Equal(t, want, simulate(t, Options{Seed: 1, Duration: time.Second, Pulse: &p}))
 	require.GreaterOrEqual(t, p.Beats(), want.Events)
 	require.True(t, p.Judging())
-	require.Equal(t, "the answers to the clients are being checked", p.Doing())
+	require.Equal(t, "the responses to the clients are being checked", p.Doing())
 	p.begin(&cluster.Action{Kind: cluster.ActDeliver, Message: cluster.Selector{Type: raftpb.MsgAppResp, From: 3}, Member: 1})
 	require.Equal(t, "deliver 3->1 MsgAppResp", p.Doing())
 	p.begin(&cluster.Action{Kind: cluster.ActCrash, Member: 2})

@@ -34,7 +34,8 @@ func (s *simulation) stayOnSlowDisks() {
 	s.Silence()
 	if s.c.Leader() != lead || lead.Status().Term != term {
 		s.c.Fail(&cluster.Violation{Rule: cluster.StableTerms, Members: []uint64{lead.ID},
-			Detail: fmt.Sprintf("the leader of term %d loses its office, only because all writes take %v", term, length)})
+			Detail: fmt.Sprintf("the leader of term %d is deposed without any fault but slow disks (each write takes %v); it must stay the leader",
+				term, length)})
 	}
 	if s.c.Violation != nil {
 		return
@@ -58,7 +59,8 @@ func (s *simulation) stayOnSlowDisks() {
 		s.c.Mark(marks.ElectedOnSlowDisks)
 	} else {
 		s.c.Fail(&cluster.Violation{Rule: cluster.OneLeader,
-			Detail: fmt.Sprintf("no member becomes leader and commits an entry while all writes take %v", length)})
+			Detail: fmt.Sprintf("no member becomes leader and commits an entry on slow disks (each write takes %v); "+
+				"slow disks must not prevent an election", length)})
 	}
 }
 

@@ -136,7 +136,8 @@ func (m *member) Bootstrapped(entries []*raftpb.Entry) {
 	case first.member == 0:
 		m.cluster.bootstrap = own
 	case first.peers != own.peers:
-		m.accuse(rule.SamePeers, "was bootstrapped with the peers [%s], but member %d with [%s]", own.peers, first.member, first.peers)
+		m.accuse(rule.SamePeers, "was bootstrapped with the peers [%s], but member %d was bootstrapped with [%s]",
+			own.peers, first.member, first.peers)
 	}
 }
 

@@ -77,7 +77,7 @@ func (m *member) suspectFetch(tick int) []rule.Finding {
 }
 
 func (m *member) describeWait(id uint64, since int) []rule.Finding {
-	purpose, missing := fmt.Sprint("for member ", id), "Fetched has not got its result"
+	purpose, missing := fmt.Sprint("for member ", id), "the result was never passed to Fetched"
 	if id == raft.None {
 		purpose = "of entries to apply"
 	}

@@ -164,7 +164,7 @@ func (l *link) change(m *raftpb.Message, entries []digest) string {
 
 func (l *link) describeChange(got fact) string {
 	if got.part == partEntry {
-		return "its Entries differ (or their memory changed before they were sent: rule ReadOnlyData)"
+		return "its Entries differ from those sent (or their memory changed before they were sent: rule ReadOnlyData)"
 	}
 	var closest []string
 	for sent := range l.sent {
@@ -176,9 +176,9 @@ func (l *link) describeChange(got fact) string {
 		}
 	}
 	if closest == nil {
-		return fmt.Sprintf("none had a %v for this member (or the sender has restarted without Watch)", got.kind)
+		return fmt.Sprintf("the sender has sent no %v to this member (or has restarted without Watch)", got.kind)
 	}
-	return "the most similar message differs in " + strings.Join(closest, " and ")
+	return "the most similar message that was sent differs in " + strings.Join(closest, " and ")
 }
 
 func differences(a, b fact) (names []string) {

@@ -69,7 +69,8 @@ func (m *member) noteReplay() {
 	}
 	r.Replays = true
 	if !r.AssumesSnapshot {
-		r.Finding = m.finding(rule.ResumeAtApplied, "restarted without Config.Applied, and got the entries from %d on", m.start.first)
+		r.Finding = m.finding(rule.ResumeAtApplied, "restarted without Config.Applied, and got the entries from index %d on to apply",
+			m.start.first)
 	}
 }
 
@@ -78,9 +79,10 @@ func (m *member) noteReplayBehind(snapshot uint64) {
 	switch first := m.start.first; {
 	case snapshot+1 < first:
 		m.markReplay(m.finding(rule.CompactBehindSnapshot,
-			"restarted with a log that is compacted up to %d, but without Config.Applied or a snapshot that reaches so far", first-1))
+			"restarted with a log that is compacted up to index %d, but without Config.Applied or a snapshot that covers that index", first-1))
 	case snapshot >= first:
-		m.markReplay(m.finding(rule.ResumeAtApplied, "restarted with a snapshot at index %d, but got the entries from %d on again", snapshot, first))
+		m.markReplay(m.finding(rule.ResumeAtApplied, "restarted with a snapshot at index %d, but got the entries from index %d on to apply again",
+			snapshot, first))
 	}
 }
 

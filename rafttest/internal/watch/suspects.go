@@ -41,13 +41,13 @@ func (m *member) suspectLoop(earlier Status) []rule.Finding {
 	case m.offer.open && m.signs.taken == earlier.taken:
 		f = m.finding(rule.KeepRunning, "has stopped receiving Readys")
 	case m.signs.ticks == earlier.Ticks:
-		f = m.finding(rule.KeepRunning, "gets no ticks")
+		f = m.finding(rule.KeepRunning, "gets no calls of Tick")
 	case earlier.Writing && len(m.writes.pending) > 0 && m.writes.promisedMark == earlier.ackedMark:
-		f = m.finding(rule.AckEveryReady, "has not acknowledged the write with Mark %d", m.writes.pending[0].mark)
+		f = m.finding(rule.AckEveryReady, "has not acknowledged the Ready with Mark %d", m.writes.pending[0].mark)
 	case m.applied < earlier.Applying:
-		f = m.finding(rule.AckEveryReady, "was asked to apply up to index %d, but has acknowledged only %d", m.applying, m.applied)
+		f = m.finding(rule.AckEveryReady, "was asked to apply up to index %d, but has acknowledged only index %d", m.applying, m.applied)
 	case m.signs.malformed != nil:
-		f = m.finding(rule.DeliverUnchanged, "refuses messages: %.200v", m.signs.malformed)
+		f = m.finding(rule.DeliverUnchanged, "gets malformed messages, which Step refuses: %.200v", m.signs.malformed)
 	case m.suspectFetch(earlier.Ticks) != nil:
 		return m.suspectFetch(earlier.Ticks)
 	case len(m.inForce.Voters) == 0 && len(m.cluster.confs.spans) == 0:
@@ -85,7 +85,7 @@ func (m *member) suspectLink(to *member, tick int) []rule.Finding {
 		case unreported && sentAt < tick:
 			return []rule.Finding{m.finding(rule.ReportSnapshots, "has not called ReportSnapshot for its MsgSnap to member %d", to.id)}
 		case m.signs.uncovered:
-			return []rule.Finding{m.finding(rule.CompactBehindSnapshot, "has compacted its log up to %d, "+
+			return []rule.Finding{m.finding(rule.CompactBehindSnapshot, "has compacted its log up to index %d, "+
 				"but has no snapshot that covers those entries to send to member %d", m.first-1, to.id)}
 		}
 	}
@@ -98,7 +98,7 @@ func (m *member) suspectLink(to *member, tick int) []rule.Finding {
 }
 
 func (m *member) suspectLosses(kind raftpb.MessageType, to *member) []rule.Finding {
-	return []rule.Finding{m.finding(rule.DeliverEventually, "has sent %d %v in a row that never reached Step on member %d",
+	return []rule.Finding{m.finding(rule.DeliverEventually, "has sent %d %v messages in a row that never reached Step on member %d",
 		m.cluster.link(m.id, to.id).missing[kind], kind, to.id)}
 }
 
