@@ -228,6 +228,14 @@ var notices io.Writer = os.Stderr
 const notDecided = "checking the state machine's responses for linearizability took too long; " +
 	"give Workload.Model a Partition, or let clients use new keys after a few operations"
 
+// likelyCause says where to look for the bug that breaks a rule of the simulator.
+func likelyCause(broken Rule) string {
+	if broken == StateMachineSafety || broken == Linearizability || broken == NoPanic {
+		return "if the run has your own state machine or Workload, look for the bug there first; otherwise please report it as a bug in the library"
+	}
+	return "this rule checks the library, not your state machine: please report the failure, with the seed and these files"
+}
+
 // String describes the violation, and names the files that show it.
 func (f *Failure) String() string {
 	text := fmt.Sprintf("seed %d: %v", f.Result.Seed, f.Result.Violation)
@@ -237,6 +245,8 @@ func (f *Failure) String() string {
 	if f.byChance {
 		text += "\nthe failure did not repeat each time: the state machine is probably not deterministic\n" +
 			"usual causes, in Apply or Snapshot, are map iteration order, the time, and random numbers"
+	} else if v := f.Result.Violation; v != nil {
+		text += "\n" + likelyCause(v.Rule)
 	}
 	for _, path := range f.Files {
 		text += "\n\t" + path
