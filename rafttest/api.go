@@ -68,10 +68,10 @@ type OptionError = cluster.OptionError
 // StateMachine is a user's deterministic state machine. Each start of a member creates a new one.
 // The simulator filters duplicate commands before Apply.
 //
-//	Apply(command []byte) (answer []byte)   executes a command
-//	Query(question []byte) (answer []byte)  answers a question, and does not change the state
-//	Snapshot() []byte                       returns the whole state; equal states give equal bytes
-//	Restore(snapshot []byte) error          replaces the state with that of a snapshot
+//	Apply(command []byte) (response []byte)  executes a command
+//	Query(query []byte) (response []byte)    serves a read, and does not change the state
+//	Snapshot() []byte                        returns the whole state; equal states give equal bytes
+//	Restore(snapshot []byte) error           replaces the state with that of a snapshot
 type StateMachine = cluster.StateMachine
 
 // Workload describes the requests that simulated clients send, and how the responses are checked for
@@ -84,7 +84,7 @@ type StateMachine = cluster.StateMachine
 //	// such as "ka0=7", and questions are keys.
 //	Command  func(r *rand.Rand, number uint64) []byte
 //	Question func(r *rand.Rand, number uint64) []byte
-//	// Model decides which answers are right. Its inputs are Operations. Its outputs are answers as
+//	// Model decides which responses are correct. Its inputs are Operations. Its outputs are responses as
 //	// []byte, which is []byte(nil) if the outcome of the operation is unknown. If Step is nil, the history is not
 //	// checked. RegisterModel is the model of a map from keys to values.
 //	Model porcupine.Model

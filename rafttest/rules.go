@@ -25,8 +25,8 @@ const (
 	// OnlyGrows: the term, the commit index, the applied index and the leader's match index for each
 	// follower never decrease.
 	OnlyGrows Rule = cluster.OnlyGrows
-	// MatchTruth: a follower has all entries that it acknowledges, and all that the leader believes
-	// it to have. These entries are on its disk, and equal to the leader's.
+	// MatchTruth: the leader's match index for a follower is accurate. The follower has all entries up to
+	// that index, and all that it acknowledges. These entries are on its disk, and equal to the leader's.
 	MatchTruth Rule = cluster.MatchTruth
 	// PromisesAreDurable: a message is sent only after the term, vote or entries that it promises
 	// are on disk.
@@ -63,19 +63,20 @@ const (
 	// LeaderIsFollowed: a member that receives a message from the leader of its term becomes that leader's
 	// follower (§5.2).
 	LeaderIsFollowed Rule = cluster.LeaderIsFollowed
-	// Loyalty: with check-quorum, a member that heard from its leader within the minimum election
-	// timeout grants no votes, unless that leader asked the candidate to campaign (thesis §4.2.3).
+	// Loyalty: a disruptive candidate cannot depose a healthy leader (leader stickiness). With
+	// check-quorum, a member that heard from its leader within the minimum election timeout grants no
+	// votes, unless that leader asked the candidate to campaign (thesis §4.2.3).
 	Loyalty Rule = cluster.Loyalty
 	// VotersWait: a member that has voted for another member does not campaign by its own timer
 	// within the minimum election timeout (§5.2).
 	VotersWait Rule = cluster.VotersWait
-	// AnswersFit: a heartbeat response echoes the Context and Epoch fields of the heartbeat. The epoch
-	// (Message.Epoch) is a number by which the leader recognizes messages from before a member's removal.
-	// If a member is removed and added again, the leader gives it a new epoch. Once the member knows the
-	// new epoch, it ignores messages with the old one.
+	// AnswersFit: responses match their requests. A heartbeat response echoes the Context and Epoch fields
+	// of the heartbeat. The epoch (Message.Epoch) is a number by which the leader recognizes messages from
+	// before a member's removal. If a member is removed and added again, the leader gives it a new epoch.
+	// Once the member knows the new epoch, it ignores messages with the old one.
 	AnswersFit Rule = cluster.AnswersFit
-	// LeaderIsTold: the library notifies the application of each change of leader, and of each change of a
-	// member's role.
+	// LeaderIsTold: Ready.SoftState notifies the application of each change of leader, and of each change
+	// of a member's role.
 	LeaderIsTold Rule = cluster.LeaderIsTold
 	// QuorumKeepsLeader: with check-quorum, a leader steps down if it has not heard from a quorum
 	// for two election timeouts (thesis §6.2).

@@ -18,7 +18,7 @@ import (
 //	watch(cfg)
 //	node, err := raft.RestartNode(cfg)
 //
-// A breach fails the test with t.Errorf, once for each rule and member. If the test fails for another reason, Watch logs
+// A violation fails the test with t.Errorf, once for each rule and member. If the test fails for another reason, Watch logs
 // what may have caused that. It works with a Node or a RawNode, in real or virtual time. It uses no clock, starts no
 // goroutine, and needs a bounded amount of memory.
 //

@@ -151,7 +151,7 @@ type Workload struct {
 	// such as "ka0=7", and questions are keys.
 	Command  func(r *rand.Rand, number uint64) []byte
 	Question func(r *rand.Rand, number uint64) []byte
-	// Model decides which answers are right. Its inputs are Operations. Its outputs are answers as
+	// Model decides which responses are correct. Its inputs are Operations. Its outputs are responses as
 	// []byte, which is []byte(nil) if the outcome of the operation is unknown. If Step is nil, the history is not
 	// checked. RegisterModel is the model of a map from keys to values.
 	Model porcupine.Model
