@@ -33,9 +33,9 @@ func writeMetrics(w io.Writer, s raft.Status) {
 	fmt.Fprintln(w, "raft_storage_read_bytes_total", c.StorageReadBytes)
 }
 
-// liveMembers returns the leader, and the members that have responded to it within maxSilence
+// responding returns the leader, and the members that have responded to it within maxSilence
 // ticks. It returns nil if s is not the status of a leader.
-func liveMembers(s raft.Status, maxSilence uint64) (ids []uint64) {
+func responding(s raft.Status, maxSilence uint64) (ids []uint64) {
 	for _, p := range s.Progress {
 		if p.ID == s.ID || p.Match > 0 && s.PeerSilence[p.ID] <= maxSilence {
 			ids = append(ids, p.ID)
@@ -56,7 +56,7 @@ func ExampleStatus() {
 		c[1].Tick()
 		c.settle()
 	}
-	fmt.Println("alive:", liveMembers(c[1].Status(), 3))
+	fmt.Println("alive:", responding(c[1].Status(), 3))
 	writeMetrics(os.Stdout, c[1].Status())
 	// Output:
 	// raft: proposal dropped: no leader is known

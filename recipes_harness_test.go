@@ -14,7 +14,7 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// server is a RawNode on raftlog, for the tests of docs/develop/recipes.md.
+// server is a RawNode on raftlog, for the tests of the manual's recipes.
 type server struct {
 	*raft.RawNode
 	t     *testing.T

@@ -3,25 +3,25 @@ module github.com/raft/raft/compare
 go 1.26.0
 
 require (
-	github.com/goccy/go-json v0.12.0
-	github.com/hashicorp/go-hclog v1.6.3
-	github.com/hashicorp/raft v1.7.3
-	github.com/hashicorp/raft-wal v0.4.0
-	github.com/jackc/pgx/v5 v5.13.0
-	github.com/lni/dragonboat/v4 v4.0.0-20240618143154-6a1623140f27
-	github.com/ncruces/go-sqlite3 v0.38.0
+	github.com/goccy/go-json v0.12.0 // encodes structs for hashicorp/raft and dragonboat
+	github.com/hashicorp/go-hclog v1.6.3 // silences the log of hashicorp/raft
+	github.com/hashicorp/raft v1.7.3 // a system that is compared
+	github.com/hashicorp/raft-wal v0.4.0 // a system that is compared
+	github.com/jackc/pgx/v5 v5.13.0 // the driver for PostgreSQL
+	github.com/lni/dragonboat/v4 v4.0.0-20240618143154-6a1623140f27 // a system that is compared
+	github.com/ncruces/go-sqlite3 v0.38.0 // the driver for plain SQLite
 	github.com/raft/raft v0.99.0
 	github.com/raft/raft/raftexample v0.99.0
 	github.com/raft/raft/raftsql v0.99.0
-	github.com/stretchr/testify v1.12.1
-	go.etcd.io/etcd/client/pkg/v3 v3.7.3
-	go.etcd.io/etcd/client/v3 v3.7.3
-	go.etcd.io/etcd/server/v3 v3.7.3
-	go.etcd.io/raft/v3 v3.7.0
-	go.uber.org/zap v1.27.1
-	golang.org/x/sync v0.25.0
-	golang.org/x/sys v0.50.0
-	google.golang.org/protobuf v1.36.12
+	github.com/stretchr/testify v1.12.1 // tests: assertions
+	go.etcd.io/etcd/client/pkg/v3 v3.7.3 // a system that is compared
+	go.etcd.io/etcd/client/v3 v3.7.3 // a system that is compared
+	go.etcd.io/etcd/server/v3 v3.7.3 // a system that is compared
+	go.etcd.io/raft/v3 v3.7.0 // a system that is compared
+	go.uber.org/zap v1.27.1 // silences etcd's log
+	golang.org/x/sync v0.25.0 // groups of goroutines and semaphores
+	golang.org/x/sys v0.50.0 // exact timers for network delays
+	google.golang.org/protobuf v1.36.12 // encodes messages
 )
 
 require (

@@ -106,7 +106,7 @@ type options struct {
 	beside string
 	// summary adds the rows of the manual to the output.
 	summary bool
-	// manual is the page whose table and plot are written.
+	// manual is the page whose overview and plot are written.
 	manual string
 	// cpuprofile is the file for a CPU profile of this process. Those of members are beside it.
 	cpuprofile string
@@ -174,7 +174,7 @@ func run(args []string, out, progress io.Writer) error {
 	}
 	fmt.Fprintf(out, "\n%v\n%s %s\n%s\n", machine, o.extent(rounds), o.legend(), measure.Incidents(results))
 	if failure == nil {
-		failure = o.writeManual(machine, rounds, results)
+		failure = o.writeManual(rowsPage, machine, rounds, results)
 	}
 	return errors.Join(
 		failure,
@@ -249,8 +249,10 @@ func (o options) checkFiles(cases []measure.Case) error {
 		return fmt.Errorf("-dir %s: it is no directory", o.dir)
 	}
 	if o.manual != "" {
-		if _, err := readManual(o.manual); err != nil {
-			return err
+		for _, name := range []string{o.manual, rowsPage} {
+			if _, err := readManual(name); err != nil {
+				return err
+			}
 		}
 	}
 	switch {
@@ -301,7 +303,7 @@ func parse(args []string, usage io.Writer) (o options, err error) {
 	flags.StringVar(&o.beside, "beside", "", "this program, built with another version of the library: measure it instead of the other libraries, in short turns")
 	flags.BoolVar(&o.summary, "summary", false, "also print the rows that the manual has for the measured cases")
 	flags.StringVar(&o.cpuprofile, "cpuprofile", "", "a file for a processor profile; the process of each member writes one more, with its id after the name")
-	flags.StringVar(&o.manual, "manual", "", "a page, such as ../docs/figures.md: measure all cases, and write its tables and its plot")
+	flags.StringVar(&o.manual, "manual", "", "a page, such as ../docs/figures.md: measure all cases, and write its overview, its plot, and the rows in README.md")
 	flags.StringVar(&o.plot, "plot", "", "a file for a plot of throughput against concurrency, as SVG")
 	if err := flags.Parse(args); errors.Is(err, flag.ErrHelp) {
 		flags.SetOutput(usage)

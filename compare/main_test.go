@@ -158,7 +158,10 @@ func TestBuildsTakeTurns(t *testing.T) {
 
 func TestManualIsWrittenBetweenMarkers(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "page.md")
-	require.NoError(t, os.WriteFile(name, []byte("before\n"+beginMarker+"old\n"+endMarker+"after\n"), 0o644))
+	rows := filepath.Join(filepath.Dir(name), "rows")
+	for _, page := range []string{name, rows} {
+		require.NoError(t, os.WriteFile(page, []byte("before\n"+beginMarker+"old\n"+endMarker+"after\n"), 0o644))
+	}
 	side := measure.Side{Library: "ours", Run: func() (measure.Sample, error) {
 		return measure.Sample{Figures: []measure.Figure{{Name: measure.Throughput, Value: 70}}}, nil
 	}}
@@ -171,9 +174,12 @@ func TestManualIsWrittenBetweenMarkers(t *testing.T) {
 	require.NoError(t, err)
 	results, _, err := measure.Run(cases, 1, io.Discard)
 	require.NoError(t, err)
-	require.NoError(t, o.writeManual(measure.Machine{}, 1, results))
+	require.NoError(t, o.writeManual(rows, measure.Machine{}, 1, results))
 
 	p, err := readManual(name)
+	require.NoError(t, err)
+	assert.Equal(t, page{"before\n", "\n" + overview("") + "\n", "after\n"}, p)
+	p, err = readManual(rows)
 	require.NoError(t, err)
 	assert.Equal(t, "before\n", p.before)
 	assert.Equal(t, "after\n", p.after)
@@ -190,7 +196,7 @@ func TestManualIsWrittenBetweenMarkers(t *testing.T) {
 
 func TestManualShowsAFullRun(t *testing.T) {
 	const remedy = "run: go -C compare run . -manual ../docs/figures.md -rounds 3"
-	p, err := readManual(filepath.Join("..", "docs", "figures.md"))
+	p, err := readManual(rowsPage)
 	require.NoError(t, err)
 	require.Contains(t, p.generated, "Medians of", remedy)
 	assert.NotContains(t, p.generated, "of the full one", remedy)

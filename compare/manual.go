@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -17,10 +18,10 @@ const (
 	endMarker   = "<!-- end of the part that compare -manual writes -->\n"
 )
 
-// fullHeading stands between the overview and the full table.
-const fullHeading = "\n## All rows\n"
+// rowsPage has the full table, and the page of -manual its overview. The command runs in this directory.
+const rowsPage = "README.md"
 
-// page is a page of the manual, cut at its markers. generated lacks the overview, which follows from it.
+// page is a page of the manual, cut at its markers.
 type page struct{ before, generated, after string }
 
 func readManual(name string) (p page, _ error) {
@@ -33,21 +34,14 @@ func readManual(name string) (p page, _ error) {
 	if !begins || !ends {
 		return p, fmt.Errorf("-manual %s: it needs the lines %q and %q, in this order", name, beginMarker, endMarker)
 	}
-	if _, full, found := strings.Cut(generated, fullHeading); found {
-		generated = full
-	}
 	return page{before, generated, after}, nil
 }
 
-// writeManual writes the summary into the page of -manual, and the plot into a file beside it. The
-// plot shows the first table, and overload.
-func (o options) writeManual(m measure.Machine, rounds int, results []measure.Result) error {
+// writeManual writes the full table into the page `rows`, its overview into the page of -manual, and the
+// plot into a file beside that. The plot shows the first table, and overload.
+func (o options) writeManual(rows string, m measure.Machine, rounds int, results []measure.Result) error {
 	if o.manual == "" {
 		return nil
-	}
-	p, err := readManual(o.manual)
-	if err != nil {
-		return err
 	}
 	m.Settings = nil // the page describes them
 	plot := strings.TrimSuffix(o.manual, filepath.Ext(o.manual)) + ".svg"
@@ -55,12 +49,27 @@ func (o options) writeManual(m measure.Machine, rounds int, results []measure.Re
 	if err := writeFile(plot, func(w io.Writer) error { return measure.WritePlot(w, plotted) }); err != nil {
 		return err
 	}
-	p.generated = fmt.Sprintf("%s\n![writes a second against the number of clients, and against the offered load](%s)\n\n%s\n%s\n%v\n\n",
-		measure.Summary(results), filepath.Base(plot), o.extent(rounds), measure.Incidents(results), m)
-	return p.write(o.manual)
+	link, err := relative(filepath.Dir(rows), plot)
+	if err != nil {
+		return err
+	}
+	table := fmt.Sprintf("%s\n![writes a second against the number of clients, and against the offered load](%s)\n\n%s\n%s\n%v\n\n",
+		measure.Summary(results), link, o.extent(rounds), measure.Incidents(results), m)
+	return errors.Join(replaceGenerated(rows, table), replaceGenerated(o.manual, "\n"+overview(table)+"\n"))
 }
 
-func (p page) write(name string) error {
-	generated := "\n" + overview(p.generated) + fullHeading + p.generated
+// relative returns the link from a directory to a file.
+func relative(dir, file string) (string, error) {
+	dir, errDir := filepath.Abs(dir)
+	file, errFile := filepath.Abs(file)
+	link, err := filepath.Rel(dir, file)
+	return filepath.ToSlash(link), errors.Join(errDir, errFile, err)
+}
+
+func replaceGenerated(name, generated string) error {
+	p, err := readManual(name)
+	if err != nil {
+		return err
+	}
 	return os.WriteFile(name, []byte(p.before+beginMarker+generated+endMarker+p.after), 0o644)
 }

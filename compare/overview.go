@@ -23,18 +23,18 @@ const (
 )
 
 var topics = []topic{
-	{"**The core** with `raftlog`, `rafthttp` and `Config.Yield`, on disks and sockets: writes of 1 to 512 clients", etcdAtBest, "`stack-"},
+	{"**The core** with `raftlog` and `rafthttp`, and with `Yield`, `FollowerCommit` and `BackgroundFetch` set, on disks and sockets: writes of 1 to 512 clients", etcdAtBest, "`stack-"},
 	{"The core in memory, with simulated round trips of 100 ms: mean time of steady writes, with as many appends in flight", etcdRaft, "`far-steady`"},
 	{"… if etcd's raft allows more appends in flight, or its caller batches", etcdRaft, "^… mean, if etcd's"},
-	{"The core in memory, with simulated round trips of 100 ms: slowest write in a burst of 150 to 250", etcdRaft, "`far-bursts`"},
+	{"The core in memory, with the default window and simulated round trips of 100 ms: slowest write in a burst of 150 to 250", etcdRaft, "`far-bursts`"},
 	{"`Node` in memory, with simulated round trips of 100 ms: failovers, median and p99", etcdRaft, "`far-failover`|^… median failover"},
-	{"The core in memory: linearizable reads of 1 or 64 clients", etcdAtBest, "`reads-"},
+	{"The core in memory: linearizable reads of 1 or 64 clients, without leases", etcdAtBest, "`reads-"},
 	{"The core in memory: proposals", etcdAtBest, "^the core in memory: a proposal"},
 	{"The core with `BackgroundFetch`: slowest write while a follower catches up from a simulated slow disk", etcdRaft, "`coldlog-"},
 	{"Memory of an idle `Node`", etcdRaft, "^memory of an idle `Node`"},
 	{"Memory of an idle `RawNode`", etcdRaft, "^memory of an idle `RawNode`"},
 	{"CPU time of an idle tick", etcdRaft, "^… tick of a leader"},
-	{"**`replica`** on disks and sockets: small writes to one group", bestOfBoth, "`(service-|protobuf-|apart-1x|ordered-)"},
+	{"**`replica`** with its defaults, on disks and sockets: small writes to one group", bestOfBoth, "`(service-|protobuf-|apart-1x|ordered-)"},
 	{"`replica` on disks and sockets: large commands or states", bestOfBoth, "`(state|size)-"},
 	{"`replica` on disks and sockets, with round trips of 2 ms: 90 % reads, which in hashicorp/raft are not strictly linearizable", bestOfBoth, "^… (calls, if 90 % are reads|90 % reads)"},
 	{"… if hashicorp/raft reads strictly, with `Barrier`", bestOfBoth, "^… the same.* with `Barrier`"},
@@ -42,8 +42,8 @@ var topics = []topic{
 	{"`replica` on disks and sockets: writes to 64 groups", "dragonboat", "`apart-64x512`"},
 }
 
-// ratioRow matches a row of the full table, with its first cell and the ratio of its medians.
-var ratioRow = regexp.MustCompile(`(?m)^\| ([^|]+) \|.*\| \**([\d.,]+)×[^|]*\|$`)
+// ratioRow matches a row of the full table, with its first cell, the ratio of its medians, and the range of its rounds.
+var ratioRow = regexp.MustCompile(`(?m)^\| ([^|]+) \|.*\| \**([\d.,]+)×(?: \(([\d.,]+)–([\d.,]+)\))?[^|]*\|$`)
 
 // overview returns the short table with which the figures begin. It reads the full table
 // instead of results, so that a test can check the page.
@@ -60,13 +60,18 @@ func overview(table string) string {
 	return text
 }
 
-// ratios returns those of the topic's rows, the lowest first.
+// ratios returns those of the topic's rows, the lowest first. A tie has the ratio 1.
 func (t topic) ratios(table string) (ratios []string) {
 	rows := regexp.MustCompile(t.rows)
 	for _, row := range ratioRow.FindAllStringSubmatch(table, -1) {
-		if rows.MatchString(row[1]) {
-			ratios = append(ratios, row[2])
+		if !rows.MatchString(row[1]) {
+			continue
 		}
+		ratio, lowest, highest := row[2], cmp.Or(row[3], row[2]), cmp.Or(row[4], row[2])
+		if isTie := parseRatio(lowest) <= 1 && parseRatio(highest) >= 1; isTie {
+			ratio = "1"
+		}
+		ratios = append(ratios, ratio)
 	}
 	slices.SortFunc(ratios, func(a, b string) int { return cmp.Compare(parseRatio(a), parseRatio(b)) })
 	return ratios
@@ -77,8 +82,11 @@ func parseRatio(ratio string) float64 {
 	return value
 }
 
-// formatRatio makes a loss bold.
+// formatRatio names a tie, and makes a loss bold.
 func formatRatio(ratio string) string {
+	if parseRatio(ratio) == 1 {
+		return "a tie"
+	}
 	if parseRatio(ratio) < 1 {
 		return "**" + ratio + "×**"
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// These tests cover reads on a follower that need no heartbeat round: see docs/develop/proofs-reads.md, "Reads in one
+// These tests cover reads on a follower that need no heartbeat round: see docs/develop/proofs.md, "Reads in one
 // round trip".
 
 // readRequest returns the read request of a member whose log ends at last.

@@ -3,18 +3,18 @@ module github.com/raft/raft/raftexample
 go 1.26.0
 
 require (
-	github.com/anishathalye/porcupine v1.3.1
-	github.com/cockroachdb/pebble/v2 v2.1.7
-	github.com/google/go-cmp v0.7.0
-	github.com/prometheus/client_golang v1.23.2
-	github.com/prometheus/client_model v0.6.2
-	github.com/prometheus/common v0.67.5
+	github.com/anishathalye/porcupine v1.3.1 // checks linearizability
+	github.com/cockroachdb/pebble/v2 v2.1.7 // the database
+	github.com/google/go-cmp v0.7.0 // tests: comparisons
+	github.com/prometheus/client_golang v1.23.2 // metrics
+	github.com/prometheus/client_model v0.6.2 // tests of the deployment files
+	github.com/prometheus/common v0.67.5 // tests of the deployment files
 	github.com/raft/raft v0.0.0-20270103173729-990cd42e4bee
-	github.com/stretchr/testify v1.12.1
-	go.yaml.in/yaml/v3 v3.0.5
-	golang.org/x/sync v0.25.0
-	google.golang.org/protobuf v1.36.12
-	pgregory.net/rapid v1.3.0
+	github.com/stretchr/testify v1.12.1 // tests: assertions
+	go.yaml.in/yaml/v3 v3.0.5 // tests of the deployment files
+	golang.org/x/sync v0.25.0 // groups of goroutines and semaphores
+	google.golang.org/protobuf v1.36.12 // encodes messages
+	pgregory.net/rapid v1.3.0 // tests: properties
 )
 
 require (

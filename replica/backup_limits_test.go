@@ -51,7 +51,7 @@ func paced(perMiB time.Duration) func(*replica.Config) {
 	return wrapsDialed(func(conn net.Conn) net.Conn { return pacedConn{conn, perMiB} })
 }
 
-// backups.md: "If the caller's process dies, commands go on within 40 ticks."
+// Member.Restore promises that commands resume about 2 seconds after the caller's member has crashed.
 func TestCommandsGoOnAfterTheCallerOfRestoreIsRestarted(t *testing.T) {
 	tier.LongWithRace(t)
 	t.Parallel()
@@ -77,7 +77,7 @@ func TestCommandsGoOnAfterTheCallerOfRestoreIsRestarted(t *testing.T) {
 	}
 }
 
-// calls.md: ErrFull says that a disk is full. backups.md: the errors of Restore are those of Do.
+// The errors of Restore are like those of Do, so ErrFull says that a disk is full.
 func TestRestoreOnAFullDiskMatchesErrFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := clusterOnFullDisk(t, 64, 2)
@@ -322,7 +322,7 @@ type slowRestore struct {
 
 func (s slowRestore) Restore(r io.Reader) error { time.Sleep(s.takes); return s.Counters.Restore(r) }
 
-// calls.md: beside a slow machine, each call "still returns when its context ends".
+// While the state machine is slow, a call still returns when its deadline passes.
 func TestRestoreKeepsItsDeadlineUnderLeading(t *testing.T) {
 	for _, leading := range []bool{false, true} {
 		runInBubble(t, fmt.Sprint("with Leading: ", leading), func(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 // The context is not a lease: another member may become leader before it is cancelled. To protect a side effect
 // outside the state machine, pass [Term] as a fencing token, and have the receiver reject terms lower than the
 // highest it has seen. Terms may be lower after [Recover], and after a restore into another cluster: see
-// https://github.com/raft/raft/blob/main/docs/program/leading.md.
+// https://github.com/raft/raft/blob/main/docs/operate/restore-checklist.md.
 func (m *Member[M, C, R]) Leading(ctx context.Context) (context.Context, error) {
 	return m.member.Leading(ctx)
 }

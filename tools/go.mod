@@ -7,10 +7,10 @@ module github.com/raft/raft/tools
 go 1.26.0
 
 require (
-	github.com/bufbuild/protocompile v0.14.1
-	golang.org/x/exp v0.0.0-20261211212107-2c960c75c82f
-	golang.org/x/tools v0.54.0
-	google.golang.org/protobuf v1.36.12
+	github.com/bufbuild/protocompile v0.14.1 // generates raftpb
+	golang.org/x/exp v0.0.0-20261211212107-2c960c75c82f // compares the API with that of the releases
+	golang.org/x/tools v0.54.0 // vets the code for other systems
+	google.golang.org/protobuf v1.36.12 // generates raftpb
 )
 
 require (

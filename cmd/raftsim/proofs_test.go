@@ -44,9 +44,7 @@ func mutantsOnPage(t *testing.T, page, heading string) (named []string) {
 func TestProofsNameMutantsAndMutantsNameModels(t *testing.T) {
 	named := slices.Concat(
 		mutantsOnPage(t, "develop/proofs.md", "Configuration changes"),
-		mutantsOnPage(t, "develop/proofs-reads.md", "Reads"),
 		mutantsOnPage(t, "develop/proofs-replica.md", "The hooks of replica"),
-		mutantsOnPage(t, "core/follower-commits.md", "Why it is safe"),
 	)
 	for _, name := range named {
 		number, unexplored := strings.CutSuffix(name, "†")

@@ -42,7 +42,7 @@ func (n *node) checkHistory() error {
 
 func (n *node) withNextStep(cause error) error {
 	return fmt.Errorf("%w. Member %d may hold the only true data, so it does not start while %s exists: stop all members, "+
-		"copy their directories, and choose a history as in docs/core/kv.md before you delete that file", cause, n.id, n.historyPath())
+		"copy their directories, and choose a history as in examples/kv/README.md before you delete that file", cause, n.id, n.historyPath())
 }
 
 // markTwoHistories returns the error with which the member stops. It retries until the file is durable, or the

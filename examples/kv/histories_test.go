@@ -74,7 +74,7 @@ func (b *bubble) requireNextStep(err error) {
 	require.ErrorContains(b.t, err, "does not start while "+historyOf3+" exists: stop all members")
 }
 
-// The choices are those of docs/core/kv.md. TestDataLossThatTheCoreFindsIsRemembered has a member that stays down for good.
+// The choices are those of examples/kv/README.md. TestDataLossThatTheCoreFindsIsRemembered has a member that stays down for good.
 func TestTwoHistoriesStopMemberUntilOperatorChooses(t *testing.T) {
 	for _, tt := range []struct {
 		name       string

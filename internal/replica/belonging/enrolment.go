@@ -10,7 +10,7 @@ import (
 )
 
 // A member without a log introduces itself to the other members, and stores nothing until their
-// answers decide one of these (docs/develop/one-cluster.md):
+// answers decide one of these (docs/develop/proofs-replica.md#the-rules):
 //   - All founders are new, and propose the same id. They found the cluster.
 //   - A cluster runs, and its id shows that this very directory is among its founders.
 //   - A cluster has added this member, and a majority of the other voters has stored its directory id.

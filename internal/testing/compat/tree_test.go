@@ -83,8 +83,8 @@ func (tr tree) install(t *testing.T, dir string, patterns ...string) {
 	}
 }
 
-// checkOutForJudges returns trees that have the present helpers for seeds. Version 0.5 is among them,
-// because it served some programs better than 0.6.
+// checkOutForJudges returns trees that have the present helpers for seeds. They are the last release,
+// and 0.5 as a second baseline.
 func checkOutForJudges(t *testing.T) (olds []tree, next tree) {
 	olds, next = checkOut(t, "0.5", released.Last().Version)
 	for _, tr := range append(olds, next) {

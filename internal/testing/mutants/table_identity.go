@@ -1,6 +1,6 @@
 package mutants
 
-// tableIdentity are mutants that break the rules of docs/develop/one-cluster.md.
+// tableIdentity are mutants that break the rules of docs/develop/proofs-replica.md#the-rules.
 var tableIdentity = []Mutant{
 	{
 		Number: "63a", Name: "majority-founds", File: "internal/replica/belonging/enrolment.go",

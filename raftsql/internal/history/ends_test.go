@@ -87,7 +87,7 @@ func TestDownloadOfTheNewestStateBeginsSoon(t *testing.T) {
 	}
 }
 
-// Version 0.6 gave its own changes a name that continued the piece of a clone.
+// The archive holds changes whose name continues the piece of a clone.
 func TestCheckFollowsVersions(t *testing.T) {
 	m, a := sample(t)
 	o := a.Lines[0].last()

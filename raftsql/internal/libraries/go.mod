@@ -3,14 +3,14 @@ module github.com/raft/raft/raftsql/internal/libraries
 go 1.26.0
 
 require (
-	github.com/golang-migrate/migrate/v4 v4.20.1
-	github.com/jmoiron/sqlx v1.4.0
-	github.com/pressly/goose/v3 v3.30.2
+	github.com/golang-migrate/migrate/v4 v4.20.1 // must work with raftsql
+	github.com/jmoiron/sqlx v1.4.0 // must work with raftsql
+	github.com/pressly/goose/v3 v3.30.2 // must work with raftsql
 	github.com/raft/raft v0.99.0
 	github.com/raft/raft/raftsql v0.99.0
-	github.com/stretchr/testify v1.12.1
-	gorm.io/driver/sqlite v1.6.0
-	gorm.io/gorm v1.31.2
+	github.com/stretchr/testify v1.12.1 // tests: assertions
+	gorm.io/driver/sqlite v1.6.0 // must work with raftsql
+	gorm.io/gorm v1.31.2 // must work with raftsql
 )
 
 require (

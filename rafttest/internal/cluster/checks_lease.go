@@ -10,7 +10,7 @@ import (
 )
 
 // checkLease checks that a leader's lease is valid. An invalid lease rarely leads to a wrong answer,
-// so checks of the answers alone would miss it. These conditions must hold (docs/develop/proofs-reads.md,
+// so checks of the answers alone would miss it. These conditions must hold (docs/develop/proofs.md,
 // "Leases"):
 //
 //   - A quorum has promised to grant no votes. Each promise still holds by its member's clock.

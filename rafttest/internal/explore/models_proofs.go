@@ -7,8 +7,8 @@ import (
 	"github.com/raft/raft/rafttest/internal/cluster"
 )
 
-// proofModels returns small models for single conditions of docs/develop/proofs.md and
-// docs/core/follower-commits.md. The mutants that break a condition name its model.
+// proofModels returns small models for single conditions of docs/develop/proofs.md.
+// The mutants that break a condition name its model.
 func proofModels() []Model {
 	return slices.Concat(permitModels(), lateVoteModels(), changeModels(), readModels(), leaseModels(), diskModels(), fetchModels())
 }

@@ -3,14 +3,14 @@ module github.com/raft/raft/rafttest/internal/realparts
 go 1.26.0
 
 require (
-	github.com/cockroachdb/pebble/v2 v2.1.7
-	github.com/dgraph-io/badger/v4 v4.9.6
+	github.com/cockroachdb/pebble/v2 v2.1.7 // must work under rafttest
+	github.com/dgraph-io/badger/v4 v4.9.6 // must work under rafttest
 	github.com/raft/raft v0.99.0
-	github.com/stretchr/testify v1.12.1
-	go.etcd.io/bbolt v1.5.0
-	golang.org/x/net v0.60.0
-	google.golang.org/grpc v1.86.0
-	google.golang.org/protobuf v1.36.12
+	github.com/stretchr/testify v1.12.1 // tests: assertions
+	go.etcd.io/bbolt v1.5.0 // must work under rafttest
+	golang.org/x/net v0.60.0 // its nettest checks the simulated connections
+	google.golang.org/grpc v1.86.0 // must work under rafttest
+	google.golang.org/protobuf v1.36.12 // encodes messages
 )
 
 require (

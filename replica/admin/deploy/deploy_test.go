@@ -29,7 +29,7 @@ func TestFilesNameOnlySeriesThatExist(t *testing.T) {
 	leader := replica.Status{ID: 1, Leader: 1, Members: []replica.MemberStatus{{ID: 1}, {ID: 2}}}
 	require.NoError(t, replica.Metrics{Status: leader, CertificateEnd: time.Now()}.WritePrometheus(&page))
 	require.NoError(t, replica.HostMetrics{}.WritePrometheus(&page))
-	for _, name := range []string{"alerts.yml", "grafana.json", "../../../docs/operate/monitoring.md"} {
+	for _, name := range []string{"alerts.yml", "grafana.json", "../../../docs/operate/health.md"} {
 		series := regexp.MustCompile(`\breplica_\w+`).FindAllString(read(name), -1)
 		require.NotEmpty(t, series, name)
 		for _, s := range series {

@@ -1,4 +1,4 @@
-// Package tutorial follows docs/core/database.md: it copies examples/tutorial into a new module, adds
+// Package tutorial follows docs/core/start.md#a-state-in-a-database: it copies examples/tutorial into a new module, adds
 // a state on bbolt or Pebble from testdata, and runs the copied tests.
 package tutorial
 
