@@ -236,7 +236,7 @@ func (d *deployment) change(cc raftpb.ConfChangeI) {
 func (d *deployment) add(id uint64, replaced ...*server) {
 	d.startEmpty(id)
 	d.change(simple(raftpb.ConfChangeAddLearnerNode, id))
-	require.Contains(d.t, liveMembers(d.leader().Status(), 3), id)
+	require.Contains(d.t, responding(d.leader().Status(), 3), id)
 	steps := []*raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeAddNode, NodeId: id}}
 	for _, s := range replaced {
 		steps = append(steps, &raftpb.ConfChangeSingle{Type: raftpb.ConfChangeRemoveNode, NodeId: s.cfg.ID})
