@@ -41,7 +41,7 @@ func (s *session) remove(ctx context.Context, args []string) error {
 // nameOf returns both the address and the id of a member, given one of them.
 func nameOf(a *remote.Answer, member string) string {
 	for _, m := range a.Members {
-		if member == m.Address || member == fmt.Sprint(m.ID) {
+		if isNamed(m, member) {
 			return fmt.Sprintf("%s (id %d)", m.Address, m.ID)
 		}
 	}

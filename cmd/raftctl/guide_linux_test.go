@@ -38,7 +38,7 @@ var standIns = map[string]string{
 	"systemctl": `set -e
 setting() { sed -n "s|%h|$HOME|g; s/^$1=//p" "$HOME/unit"; }
 case $* in *backup.*) exit;; esac
-case $2 in enable) exec cp "$3" "$HOME/unit";; esac
+case $2 in enable) exec cp "$3" "$HOME/unit";; is-active) exec test -e "$HOME/pid";; esac
 case $2 in stop|restart) [ ! -e "$HOME/pid" ] || kill "$(cat "$HOME/pid")"; while [ -e "$HOME/pid" ]; do sleep 0.02; done;; esac
 case $2 in start|restart)
 	[ ! -e "$HOME/pid" ] || exit 0
@@ -87,7 +87,8 @@ var guideSteps = []struct{ begins, then string }{
 	{"raftctl restore", `visits 10.0.0.1 1 4; grep '"visits":13' before-restore-*.backup`},
 	{"correct=", "visits 10.0.0.1 0 4"},
 	{logBlock, `visits 10.0.0.1 0 4; [ -L "$MACHINES/10.0.0.1/counters/data/log" ]; raftctl members --json >before`},
-	{rejectBlock, "voters 3"},
+	{rejectBlock, `voters 3; raftctl members remove 10.0.0.2:$PORT; while [ -e "$MACHINES/10.0.0.2/pid" ]; do sleep 0.1; done`},
+	{"removed=", "voters 3"},
 	{replaceBlock, `voters 3; visits 10.0.0.2 1 5; [ "$(raftctl members --json | cat - before | grep '"id"' | sort -u | wc -l)" = 4 ]
 		lose 10.0.0.3; cp "$MACHINES/10.0.0.2/pid" before; refused ` + quote(replaceBlock) + `; cmp before "$MACHINES/10.0.0.2/pid"
 		visits 10.0.0.2 0 5; hosts 10.0.0.1 10.0.0.2 10.0.0.4`},
@@ -201,6 +202,8 @@ func TestGuideForTwoClusters(t *testing.T) {
 		[ -z "$(find "$MACHINES" -name '*.aside-*')" ]; visits 10.0.0.2 0 3; visits 10.0.0.4 0 102
 
 		for host in 10.0.0.1 10.0.0.4 10.0.0.5; do unit $host stop; done
+		raftctl ok-to-replace 10.0.0.1:$PORT --wait 1m
+		if IMPATIENT=1 set_aside 10.0.0.1; then false; fi; [ ! -e "$MACHINES/10.0.0.1/pid" ]
 		raftctl members remove 10.0.0.1:$PORT
 		` + block(rejoinBlock, "10.0.0.1", "10.0.0.2") + "voters 5; visits 10.0.0.1 0 3; visits 10.0.0.4 0 3; visits 10.0.0.5 0 3")
 }

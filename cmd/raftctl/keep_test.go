@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/raft/raft/internal/cli"
 	"github.com/raft/raft/replica/admin"
+	"github.com/raft/raft/replica/sqlitefile"
 )
 
 func kept() []string { return must(filepath.Glob("hourly/*")) }
@@ -114,6 +116,39 @@ func TestKeepDeletesNothingWithoutAGoodBackup(t *testing.T) {
 
 	u.expect(cli.ExitFailed, "backup --keep 1 unmounted/hourly", "unmounted")
 	u.expect(cli.ExitUsage, "backup --keep 1 "+kept()[0], "not a directory")
+}
+
+// A database names no index, so the status must. Restarted members report an outdated one until they have a leader.
+func TestKeepTakesTheIndexOfADatabaseAfterTheBackup(t *testing.T) {
+	database := make([]byte, 512)
+	copy(database, sqlitefile.Magic+"\x02\x00") // the size of a page
+	database[31] = 1                            // the number of pages
+	for _, tt := range []struct {
+		name          string
+		before, after uint64
+		files         int
+	}{
+		{"a restart", 8, 11, 1},
+		{"disk images", 8, 9, 2},
+	} {
+		t.Chdir(t.TempDir())
+		backUp := func(before, after uint64) {
+			var committed atomic.Uint64
+			committed.Store(before)
+			user{t: t}.expect(0, "backup --keep 1 hourly --url "+serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if strings.HasSuffix(r.URL.Path, "status") {
+					members := []admin.Member{{Log: &admin.Log{Committed: committed.Load()}}}
+					_ = json.NewEncoder(w).Encode(admin.Status{Level: admin.OK, Cluster: someCluster, Members: members})
+					return
+				}
+				committed.Store(after)
+				_, _ = w.Write(database)
+			})))
+		}
+		backUp(10, 10)
+		backUp(tt.before, tt.after)
+		require.Len(t, kept(), tt.files, tt.name)
+	}
 }
 
 func TestKeepRunsAtTheSameTime(t *testing.T) {

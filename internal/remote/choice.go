@@ -67,6 +67,16 @@ func Choose(ctx context.Context, all []*Endpoint, timeout time.Duration) (*Answe
 	return best(askAll(ctx, all, timeout))
 }
 
+// Find returns the endpoint of the member with this id, or nil.
+func Find(ctx context.Context, all []*Endpoint, timeout time.Duration, id admin.ID) *Endpoint {
+	for _, a := range askAll(ctx, all, timeout) {
+		if a.err == nil && a.Asked == id {
+			return a.Endpoint
+		}
+	}
+	return nil
+}
+
 func askAll(ctx context.Context, all []*Endpoint, timeout time.Duration) []*Answer {
 	timeout = cmp.Or(timeout, StatusTimeout)
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %v", timeout))

@@ -48,6 +48,9 @@ func (f *Flags) Define(set *flag.FlagSet, getenv func(string) string) {
 	set.Func("timeout", "give up after this `TIME`; no default limit for backups and restores", cli.Duration(&f.Timeout))
 }
 
+// HasURLFlag reports whether the command line names a URL.
+func (f *Flags) HasURLFlag() bool { return len(f.urls) > 0 || f.urlFile != "" }
+
 func (f *Flags) addGroups(list string) error {
 	items := cmdline.Items(list)
 	if len(items) == 0 {

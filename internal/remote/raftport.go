@@ -43,6 +43,12 @@ func (e *Endpoint) wentToRaftPort(request *http.Request, err error) bool {
 	return slices.ContainsFunc(probes, func(probe string) bool { return refusesAsMember(ctx, transport, address, probe) })
 }
 
+// UsesProxy reports whether requests go through a proxy that the environment names.
+func (e *Endpoint) UsesProxy() bool {
+	transport, is := e.Client.Transport.(*http.Transport)
+	return is && usesProxy(transport, &http.Request{URL: e.URL})
+}
+
 func usesProxy(transport *http.Transport, request *http.Request) bool {
 	if transport.Proxy == nil {
 		return false
