@@ -158,6 +158,7 @@ func (r *Runner) applyDiscarded(e *raftpb.Entry) error {
 		return errMissedRestore
 	}
 	r.steps.Add(1)
+	r.replayed.Store(max(r.replayed.Load(), e.Index))
 	if wire.IsCommand(e) {
 		err := call("Apply", func() error {
 			r.machine.At(e.Index, e.Term)
