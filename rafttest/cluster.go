@@ -72,7 +72,7 @@ func (c *Cluster[M, C, R]) Member(id uint64) *replica.Member[M, C, R] {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.members[id] == nil {
-		c.t.Fatalf("rafttest: member %d was never started; the started members are %v", id, slices.Sorted(maps.Keys(c.members)))
+		c.t.Fatalf("rafttest: member %d was never started; the started members are %v; call Cluster.Start first", id, slices.Sorted(maps.Keys(c.members)))
 	}
 	return c.members[id]
 }
@@ -88,7 +88,7 @@ func (c *Cluster[M, C, R]) Start(id uint64, configure ...func(*replica.Config)) 
 	c.t.Helper()
 	m, err := c.Open(id, c.create, configure...)
 	if err != nil {
-		c.t.Fatalf("rafttest: starting member %d: %v", id, err)
+		c.t.Fatalf("rafttest: Cluster.Start cannot start member %d: %v; if your test expects this error, call Cluster.Open, which returns it", id, err)
 	}
 	return m
 }
@@ -140,7 +140,7 @@ func (c *Cluster[M, C, R]) Wipe(id uint64) {
 	c.t.Helper()
 	c.Network.Wipe(id)
 	if err := os.RemoveAll(c.machineDir(id)); err != nil {
-		c.t.Fatalf("rafttest: wiping member %d: %v", id, err)
+		c.t.Fatalf("rafttest: Cluster.Wipe cannot delete the state machine's files of member %d: %v; check that your test has not left them open or read-only", id, err)
 	}
 }
 

@@ -249,7 +249,7 @@ func TestClusterNamesMistakes(t *testing.T) {
 		"a configure function must not change Config.Dir, but that of member 3 was changed": func(c *totals) {
 			c.Start(3, func(cfg *replica.Config) { cfg.Dir = "elsewhere" })
 		},
-		"starting member 3: member 1 is already listening at member-1": func(c *totals) {
+		"Cluster.Start cannot start member 3: member 1 is already listening at member-1": func(c *totals) {
 			c.Start(3, func(cfg *replica.Config) { cfg.Members[3] = c.Address(1) })
 		},
 	} {

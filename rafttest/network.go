@@ -234,7 +234,7 @@ func (n *Network) StartHost(id uint64, configure ...func(*replica.Config)) (host
 		return host, err
 	}, configure...)
 	if err != nil {
-		n.t.Fatalf("rafttest: starting host %d: %v", id, err)
+		n.t.Fatalf("rafttest: Network.StartHost cannot start host %d: %v; if your test expects this error, call Network.Run, which returns it", id, err)
 	}
 	return host
 }
@@ -268,7 +268,7 @@ func (n *Network) Stop(id uint64) error {
 	n.mustKnow(id)
 	p := n.take(id)
 	if p == nil {
-		n.t.Fatalf("rafttest: member %d cannot be stopped, because it is not running", id)
+		n.t.Fatalf("rafttest: member %d cannot be stopped, because it is not running; start it first, or check Network.Running", id)
 	}
 	defer p.net.Kill(false)
 	return p.program.Close()
@@ -316,7 +316,7 @@ func (n *Network) Wipe(id uint64) {
 	n.Crash(id)
 	n.SlowDisk(id, 0)
 	if err := os.RemoveAll(n.Dir(id)); err != nil {
-		n.t.Fatalf("rafttest: wiping member %d: %v", id, err)
+		n.t.Fatalf("rafttest: Network.Wipe cannot delete the files of member %d: %v; check that your test has not left them open or read-only", id, err)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()

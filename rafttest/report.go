@@ -205,7 +205,7 @@ func check(t testing.TB, run func(Options) (Result, error), o Options, n int, di
 				err = f.write(dir, o, test)
 			}
 			if err != nil {
-				return fmt.Sprintf("seed %d: %v; the report files could not be written: %v", o.Seed, r.Violation, err)
+				return fmt.Sprintf("seed %d: %v; the report files could not be written: %v\n%s", o.Seed, r.Violation, err, likelyCause(r.Violation.Rule))
 			}
 			return f.String()
 		}

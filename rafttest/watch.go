@@ -84,7 +84,9 @@ func (w *watcher) end() {
 	}
 	for id, cfg := range w.configs {
 		if !w.cluster.Status(id).Watched() && !watch.IsAttached(cfg) {
-			w.t.Errorf("rafttest: %v", rule.Setup.Findingf("member %d was not watched: set Config.Logger before you pass the Config to Watch", id))
+			w.t.Errorf("rafttest: %v", rule.Setup.Findingf("member %d was not watched, so nothing was checked: "+
+				"Watch observes a member by wrapping its Config.Logger, but that field was replaced afterwards; "+
+				"set Config.Logger before you pass the Config to Watch", id))
 		}
 	}
 }

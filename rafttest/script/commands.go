@@ -154,7 +154,7 @@ func (e *env) restart(a *args) error {
 	m := e.find(id)
 	switch {
 	case m == nil:
-		return fmt.Errorf("there is no member %d", id)
+		return e.noMember(id)
 	case m.node != nil:
 		return fmt.Errorf("member %d is running: crash it before you restart it", id)
 	}
@@ -248,7 +248,7 @@ func takeReport(a *args) call {
 	case "failure":
 		status = raft.SnapshotFailure
 	default:
-		a.fail("the snapshot status %q must be finish or failure", word)
+		a.fail(`the snapshot status %q must be "finish" or "failure"`, word)
 	}
 	return func(rn *raft.RawNode) error {
 		rn.ReportSnapshot(peer, status)
@@ -279,11 +279,11 @@ func takeConfChange(a *args) call {
 	}
 	switch n := len(cc.Changes); {
 	case leave && n > 0:
-		a.fail("leave cannot be combined with changes")
+		a.fail(`"leave" cannot be combined with changes such as v4`)
 	case !leave && n == 0:
-		a.fail("missing change: give one such as v4, or leave")
+		a.fail(`missing change: give one such as v4 (add voter 4), or the word "leave" (leave the joint configuration)`)
 	case v1 && n != 1:
-		a.fail("as-v1 needs exactly one change, but got %d", n)
+		a.fail(`"as-v1" needs exactly one change, but got %d`, n)
 	}
 	var change raftpb.ConfChangeI = cc
 	if v1 {
@@ -352,7 +352,7 @@ func (e *env) showLog(a *args) error {
 	a.finish()
 	m := e.find(id)
 	if m == nil {
-		return fmt.Errorf("there is no member %d", id)
+		return e.noMember(id)
 	}
 	hard, _, err := m.storage.InitialState()
 	if err != nil {

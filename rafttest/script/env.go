@@ -69,13 +69,28 @@ func (e *env) find(id uint64) *member {
 	return e.members[i]
 }
 
+// noMember returns the error for an id that no member has.
+func (e *env) noMember(id uint64) error {
+	var ids []uint64
+	for _, m := range e.members {
+		ids = append(ids, m.id)
+	}
+	return fmt.Errorf(`there is no member %d: use one of %v, or create it first with the command "members", "bootstrap" or "add"`, id, ids)
+}
+
+// violationf returns the error for a violated rule of Raft, and says where to look for the bug.
+func violationf(format string, values ...any) error {
+	return fmt.Errorf(`%w; please report this as a bug in the library, unless the script has wiped a disk or given "add" data that Raft cannot produce`,
+		fmt.Errorf(format, values...))
+}
+
 // member reads the next argument as the id of a running member, and returns that member.
 func (e *env) member(a *args) *member {
 	id := a.number("the id of a member")
 	m := e.find(id)
 	switch {
 	case m == nil:
-		a.fail("there is no member %d", id)
+		a.fail("%w", e.noMember(id))
 	case m.node == nil:
 		a.fail("member %d is down: restart it first", id)
 	}
@@ -88,7 +103,7 @@ func (e *env) some(a *args) []*member {
 	for _, id := range a.numbers("the id of a member", a.rest()) {
 		m := e.find(id)
 		if m == nil {
-			a.fail("there is no member %d", id)
+			a.fail("%w", e.noMember(id))
 		}
 		ms = append(ms, m)
 	}
@@ -118,7 +133,7 @@ func (e *env) checkLeader(id uint64, s raft.Status) error {
 		return nil
 	}
 	if other, ok := e.leaders[s.Term]; ok && other != id {
-		return fmt.Errorf("election safety is violated: members %d and %d both lead term %d", other, id, s.Term)
+		return violationf("election safety is violated: members %d and %d both lead term %d", other, id, s.Term)
 	}
 	e.leaders[s.Term] = id
 	return nil
@@ -128,7 +143,7 @@ func (e *env) checkLeader(id uint64, s raft.Status) error {
 func (e *env) checkApplied(entry *raftpb.Entry) error {
 	first, ok := e.applied[entry.GetIndex()]
 	if ok && !proto.Equal(first, entry) {
-		return fmt.Errorf("state machine safety is violated: one member applied %s, and another applies %s at the same index",
+		return violationf("state machine safety is violated: one member applied %s, and another applies %s at the same index",
 			raftpb.DescribeEntry(first), raftpb.DescribeEntry(entry))
 	}
 	e.applied[entry.GetIndex()] = entry
@@ -235,7 +250,7 @@ func (m *member) storeTo(mark uint64) error {
 			break
 		}
 		if err := m.storage.Save(rd.Snapshot, rd.Entries, rd.HardState); err != nil {
-			return fmt.Errorf("storing write %d: %w", rd.Mark, err)
+			return violationf("the member's storage refuses the Ready with Mark %d: %w", rd.Mark, err)
 		}
 		rd.Snapshot = nil
 		rd.Entries = nil
@@ -256,7 +271,7 @@ func (e *env) applyTo(m *member, index uint64) error {
 		entry := m.applying[0]
 		m.applying = m.applying[1:]
 		if entry.GetIndex() != m.machine.index+1 {
-			return fmt.Errorf("entries must be applied consecutively, but index %d follows index %d", entry.GetIndex(), m.machine.index)
+			return violationf("entries must be applied consecutively, but index %d follows index %d", entry.GetIndex(), m.machine.index)
 		}
 		if err := e.checkApplied(entry); err != nil {
 			return err

@@ -110,7 +110,7 @@ func (e *env) pick(verb string, a *args) error {
 	}
 	switch n := uint64(len(fits)); {
 	case n == 0:
-		return fmt.Errorf("no message in flight matches: the command network lists those in flight")
+		return fmt.Errorf(`no message in flight matches: put the command "network" before this one to see which messages are in flight`)
 	case last:
 		fits = fits[n-1:]
 	case limit < n:

@@ -2,6 +2,7 @@ package script
 
 import (
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -24,7 +25,7 @@ func Run(t *testing.T, pattern string) {
 		t.Fatalf("script: %v", err)
 	}
 	if len(paths) == 0 {
-		t.Fatalf("script: no file matches %s", pattern)
+		t.Fatalf("script: no file matches %s; a relative pattern starts in the directory of the test's package", pattern)
 	}
 	for _, path := range paths {
 		name, _, _ := strings.Cut(filepath.Base(path), ".")
@@ -107,7 +108,7 @@ func title(cmd string, cmdArgs []datadriven.CmdArg) string {
 func (e *env) command(name string, cmdArgs []datadriven.CmdArg) error {
 	do, known := commands[name]
 	if !known {
-		return fmt.Errorf("script: unknown command %s: the documentation of package script lists the commands", name)
+		return fmt.Errorf("script: unknown command %s: must be one of %s", name, strings.Join(slices.Sorted(maps.Keys(commands)), ", "))
 	}
 	if err := e.try(do, newArgs(cmdArgs)); err != nil {
 		return fmt.Errorf("script: %s: %w", title(name, cmdArgs), err)
@@ -179,7 +180,9 @@ var commands = map[string]func(*env, *args) error{
 type args struct {
 	words []string // arguments without a value, in order
 	named map[string][]string
-	err   error
+	// options are the flags and named arguments that the command has asked for.
+	options []string
+	err     error
 }
 
 func newArgs(all []datadriven.CmdArg) *args {
@@ -204,7 +207,7 @@ func (a *args) fail(format string, values ...any) {
 func (a *args) word(what string) string {
 	w, ok := a.optional()
 	if !ok {
-		a.fail("%s is missing", what)
+		a.fail("%s is missing; the documentation of package script lists the arguments of each command", what)
 	}
 	return w
 }
@@ -226,6 +229,7 @@ func (a *args) rest() []string {
 
 // flag reports whether name is among the remaining words, at any position, and removes it.
 func (a *args) flag(name string) bool {
+	a.options = append(a.options, name)
 	i := slices.Index(a.words, name)
 	if i >= 0 {
 		a.words = slices.Delete(slices.Clone(a.words), i, i+1)
@@ -253,6 +257,7 @@ func (a *args) numbers(what string, words []string) []uint64 {
 
 // list removes an argument such as name=(1, 2) from the arguments, and returns its numbers.
 func (a *args) list(name string) []uint64 {
+	a.options = append(a.options, name+"=...")
 	words := a.named[name]
 	delete(a.named, name)
 	return a.numbers(name, words)
@@ -284,9 +289,16 @@ func (a *args) parse(what, word string) uint64 {
 // A command first removes all arguments that it knows, then calls finish, and only then does its work.
 func (a *args) finish() {
 	for _, w := range a.words {
-		a.fail("unexpected extra argument %s", w)
+		a.fail("unexpected extra argument %s: %s", w, a.describeOptions())
 	}
 	for name := range a.named {
-		a.fail("unknown argument %s", name)
+		a.fail("unknown argument %s: %s", name, a.describeOptions())
 	}
+}
+
+func (a *args) describeOptions() string {
+	if len(a.options) == 0 {
+		return "remove it; this command has no options"
+	}
+	return "remove it, or use one of the options " + strings.Join(slices.Sorted(slices.Values(a.options)), ", ")
 }

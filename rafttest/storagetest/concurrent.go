@@ -57,6 +57,9 @@ func testConcurrent(tr *trial) {
 		failure = cmp.Or(failure, err)
 	}
 	tr.timeline = append(tr.timeline, "Save, CreateSnapshot and Compact in one goroutine, and reads in three others")
+	if failure != nil {
+		tr.hint = "Raft reads a Storage while another goroutine writes to it: guard its state with a lock."
+	}
 	tr.must(rule.ReadBack, func() error { return failure })
 	for _, c := range sh.calls {
 		c.record(tr)

@@ -113,8 +113,8 @@ func (sub *subject) testSyncAtStart(t testing.TB, _ crashKind) {
 func (sub *subject) testSnapshotData(t testing.TB, _ crashKind) {
 	for _, size := range []int{smallData, largeData} {
 		if !sub.returnsData(t, size) {
-			t.Skipf("not checked: Save refuses a snapshot with %d arbitrary bytes of Data, or Snapshot does not return the Data. "+
-				"That is correct only if your application keeps the Data elsewhere, or parses it", size)
+			t.Skipf("not checked (not a failure): Save refuses a snapshot with %d arbitrary bytes of Data, or Snapshot does not return the Data. "+
+				"That is correct only if your application keeps the Data elsewhere, or parses it; otherwise let the store keep the Data", size)
 		}
 		sub.try(t, func(tr *trial) {
 			w := receivedSnapshot(tr, 5)
@@ -172,9 +172,10 @@ func (sub *subject) testInsideCalls(t testing.TB, kind crashKind) {
 	}
 	switch longest {
 	case 0:
-		t.Skip("not checked: no call fails after FailAfter(0); let FailAfter make the disk fail")
+		t.Skip("not checked (not a failure): no call fails after FailAfter(0); let FailAfter make the disk fail")
 	case maxSteps:
-		t.Skipf("checked in part: a call still fails after FailAfter(%d), so crashes in its later steps are not tested", maxSteps-1)
+		t.Skipf("checked in part (not a failure): a call still fails after FailAfter(%d), so crashes in its later steps are not tested; "+
+			"let FailAfter count fewer, larger steps", maxSteps-1)
 	}
 }
 

@@ -31,7 +31,7 @@ func (sp span) check(got []*raftpb.Entry, l entryLog) error {
 		}
 	}
 	if size := uint64(raftpb.EntriesSize(got)); len(got) > 1 && size > sp.maxBytes {
-		return fmt.Errorf("%v returns %d entries of %d bytes (by raftpb.EntriesSize), which exceeds maxBytes; only a single entry may",
+		return fmt.Errorf("%v returns %d entries of %d bytes (by raftpb.EntriesSize), which exceeds maxBytes; only a single entry may exceed it",
 			sp, len(got), size)
 	}
 	return nil

@@ -151,7 +151,8 @@ func (tr *trial) crash(kind crashKind) {
 func (tr *trial) crashInside(c call, steps int, kind crashKind) (interrupted bool) {
 	s, ok := tr.store.(Interrupter)
 	if !ok {
-		tr.t.Skipf("not checked: the reopened store, a %T, does not implement Interrupter", tr.store)
+		tr.t.Skipf("not checked (not a failure): the reopened store, a %T, does not implement Interrupter; let Reopen, "+
+			"Restart and LosePower return the same type as the function that you pass to Run", tr.store)
 	}
 	tr.begin(c) // so that both reads ask for the snapshot alike
 	before := tr.read(rule.ReadBack, true).String()
@@ -200,7 +201,8 @@ func (tr *trial) reopen(kind crashKind, unreadable rule.Rule) state {
 	}
 	name, crash := kind.method(tr.store)
 	if crash == nil {
-		tr.t.Skipf("not checked: the reopened store, a %T, has no method for %s", tr.store, kind)
+		tr.t.Skipf("not checked (not a failure): the reopened store, a %T, has no method for %s; let Reopen, "+
+			"Restart and LosePower return the same type as the function that you pass to Run", tr.store, kind)
 	}
 	tr.timeline = append(tr.timeline, name)
 	tr.store = nil
@@ -311,7 +313,7 @@ func (tr *trial) must(broken rule.Rule, f func() error) {
 func (tr *trial) close() {
 	if c, ok := tr.store.(io.Closer); ok {
 		if err := catch(c.Close); err != nil {
-			tr.t.Errorf("the store's Close fails: %v", err)
+			tr.t.Errorf("the store's Close fails: %v; your store must close without an error at the end of each test", err)
 		}
 	}
 }

@@ -155,7 +155,7 @@ func ParseAction(line string) (Action, error) {
 	name := r.word()
 	kind := slices.Index(actionNames[:], name)
 	if kind < 1 {
-		return a, fmt.Errorf("unknown action %q", name)
+		return a, fmt.Errorf("unknown action %q: must be one of %s", name, strings.Join(actionNames[1:], ", "))
 	}
 	a.Kind = ActionKind(kind)
 	switch a.Kind {
@@ -199,13 +199,13 @@ func (r *lineReader) action(a *Action) {
 		case "data":
 			data, hasData = r.text(value), true
 		default:
-			r.fail("unknown argument %q of the action", word)
+			r.fail("unknown argument %q of the action: must be to, n, op or data, followed by a colon and a value", word)
 		}
 	}
 	if hasData {
 		a.Data = append(op.AppendTo(nil), data...)
 	} else if a.Kind == ActPropose || a.Kind == ActRead {
-		r.fail("a proposal or a read needs the argument op or data")
+		r.fail(`a proposal or a read needs the argument "op" or "data"`)
 	}
 }
 
@@ -214,7 +214,7 @@ func (r *lineReader) message(s *Selector) {
 	name := r.word()
 	t, known := raftpb.MessageType_value[name]
 	if !known {
-		r.fail("unknown message type %q", name)
+		r.fail("unknown message type %q: must be a raftpb.MessageType, such as MsgApp", name)
 	}
 	s.Type = raftpb.MessageType(t)
 	for word := r.word(); word != "" && r.err == nil; word = r.word() {
@@ -237,7 +237,7 @@ func (r *lineReader) message(s *Selector) {
 		case "digest":
 			s.Digest = uint32(r.number(value))
 		default:
-			r.fail("unknown message field %q", word)
+			r.fail("unknown message field %q: must be term, logterm, index, commit, entries, reject, context or digest", word)
 		}
 	}
 }

@@ -121,11 +121,12 @@ func (d *disk) reset(s *raftpb.Snapshot) {
 func (d *disk) append(ents []*raftpb.Entry) {
 	first := ents[0].GetIndex()
 	if first <= d.Start.Index {
-		panic(fmt.Sprintf("rafttest: the library writes an entry at index %d, but the log is compacted up to index %d", first, d.Start.Index))
+		panic(fmt.Sprintf("rafttest: the library writes an entry at index %d, but the log is compacted up to index %d; please report this bug in the library", first, d.Start.Index))
 	}
 	keep := first - d.Start.Index - 1
 	if keep > uint64(len(d.entries)) {
-		panic(fmt.Sprintf("rafttest: the library writes an entry at index %d, which leaves a gap: the log ends at index %d", first, d.Last()))
+		panic(fmt.Sprintf("rafttest: the library writes an entry at index %d, which leaves a gap: the log ends at index %d; "+
+			"please report this bug in the library", first, d.Last()))
 	}
 	if keep < uint64(len(d.entries)) {
 		d.entries = slices.Clone(d.entries[:keep]) // a copy, because readers may still use the old slice

@@ -76,7 +76,8 @@ func (s *sessions) snapshot() []byte {
 	return append(b, s.inner.Snapshot()...)
 }
 
-var errTruncated = errors.New("rafttest: cannot restore a truncated snapshot")
+var errTruncated = errors.New("rafttest: cannot restore a truncated snapshot: the simulator's own header is incomplete, " +
+	"which is not a bug in your state machine")
 
 func (s *sessions) restore(b []byte) error {
 	s.last = nil

@@ -50,10 +50,11 @@ func Implements[M any](create func(dir string) M, dir string) (persistent, close
 	isInterface := any(sample) == nil
 	if isInterface {
 		if dir, err = os.MkdirTemp(dir, "sample-"); err != nil {
-			return false, false, fmt.Errorf("rafttest: %w", err)
+			return false, false, fmt.Errorf("rafttest: cannot create a temporary directory for the state machines: %w", err)
 		}
 		if err := recovered(func() error { sample = create(dir); return nil }); err != nil {
-			return false, false, fmt.Errorf("rafttest: the function New, which creates the state machine, fails: %w", err)
+			return false, false, fmt.Errorf("rafttest: the function New, which creates the state machine, fails: %w; "+
+				"your Machine.New must succeed in an empty directory", err)
 		}
 	}
 	_, persistent = any(sample).(replica.Persistent)

@@ -175,7 +175,8 @@ func (r *replay) compareWithRecord(now visible) {
 		if !recorded.matches(have) && r.notes[what] == "" {
 			_, text := recorded.parts()
 			r.notes[what] = fmt.Sprintf("%s:%d: all copies agree, but no longer show what %s recorded: %s, the %s was %s, and now is %s. "+
-				"If you did not intend that, all members may be losing the same data.", r.path, s.line, r.release, r.when(), what, text, show(have))
+				"If you did not intend that, all members may be losing the same data. In that case, fix the state machine. "+
+				"This notice does not fail the test.", r.path, s.line, r.release, r.when(), what, text, show(have))
 		}
 	}
 	if r.at > 0 {

@@ -13,7 +13,7 @@ import (
 func (x *explorer) explain(b *broken, e *Exploration) {
 	c, err := x.begin()
 	if err != nil {
-		panic("rafttest: internal error: Explore cannot recreate the initial cluster to explain a violation: " + err.Error())
+		panic("rafttest: internal error, please report it: Explore cannot recreate the initial cluster to explain a violation: " + err.Error())
 	}
 	w := x.workers[0]
 	var n, to node

@@ -64,7 +64,7 @@ func (q *inquiry) earlyAnswer() diagnosis {
 		if when.answer.Orphans > when.call.Orphans {
 			other = "; during that call, the member applied a proposal from before its restart"
 		}
-		return q.suspect(rule.AnswerAfterApply, "member %d acknowledged Do(%s) at %.3fs, before any Ready had that command as committed%s",
+		return q.suspect(rule.AnswerAfterApply, "member %d acknowledged Process.Do(%s) at %.3fs, before any Ready had that command as committed%s",
 			when.member, quoteShort(inputOf(write).Data), when.at.Seconds(), other)
 	}
 	return diagnosis{}
@@ -101,7 +101,7 @@ func (q *inquiry) emptyResult() diagnosis {
 	if i < 0 || !q.isFirst(q.all[i]) || !q.fits(q.without(q.isFirst), q.first.Return) {
 		return diagnosis{}
 	}
-	return q.suspect(rule.Setup, "Do succeeded on member %d with an empty result: return the state machine's result, "+
+	return q.suspect(rule.Setup, "Process.Do succeeded on member %d with an empty result: return the state machine's result, "+
 		"or let the Model accept an empty one, which is not nil", circumstancesOf(q.first).member)
 }
 
@@ -200,7 +200,7 @@ func (q *inquiry) lateRestore() (d diagnosis) {
 			}
 			if last, when := restores[len(restores)-1], circumstancesOf(read); last.IsSnapshot && d.suspects == nil {
 				d = q.suspect(rule.AckEveryReady, "member %d had acknowledged the snapshot at index %d, "+
-					"but served Query(%s) from an older state at %.3fs. Later its response was right: "+
+					"but served Process.Query(%s) from an older state at %.3fs. Later its response was right: "+
 					"does it call Advance or AckApply while it still restores in the background?",
 					when.member, last.Index, quoteShort(inputOf(read).Data), when.at.Seconds())
 				d.suspects[0].Fix = "Finish the restore before you acknowledge the snapshot, and before you apply later entries. " +
@@ -252,7 +252,7 @@ func (q *inquiry) falseDrop() diagnosis {
 	if !fits {
 		return diagnosis{}
 	}
-	return q.suspect(rule.ProposeOnce, "member %d returned ErrProposalDropped for Do(%s), but the responses suggest that this command was applied",
+	return q.suspect(rule.ProposeOnce, "member %d returned ErrProposalDropped for Process.Do(%s), but the responses suggest that this command was applied",
 		circumstancesOf(write).member, quoteShort(inputOf(write).Data))
 }
 
@@ -274,7 +274,7 @@ func (q *inquiry) repeatedCommand() diagnosis {
 	}
 	r := write.Metadata.(repetition)
 	return q.suspect(rule.ProposeOnce, "the committed entries %d and %d have the same data, "+
-		"and the responses suggest that Do(%s) of member %d was applied more than once",
+		"and the responses suggest that Process.Do(%s) of member %d was applied more than once",
 		r.Earlier, r.Index, quoteShort(inputOf(write).Data), r.member)
 }
 
@@ -307,7 +307,7 @@ func (q *inquiry) secondProposal() diagnosis {
 	if !fits {
 		return diagnosis{}
 	}
-	return q.suspect(rule.ProposeOnce, "during Do(%s), member %d proposed more commands than clients gave it, "+
+	return q.suspect(rule.ProposeOnce, "during Process.Do(%s), member %d proposed more commands than clients gave it, "+
 		"and the responses suggest that this one was applied more than once", quoteShort(inputOf(write).Data), circumstancesOf(write).member)
 }
 

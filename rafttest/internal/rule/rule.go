@@ -69,7 +69,8 @@ const Manual = "https://github.com/raft/raft/blob/main/docs/core/contra
 
 // Fixes has the remedy for each rule. It is empty if the remedy depends on the case.
 var Fixes = map[Rule]string{
-	ReadBack:              "Return exactly what was saved. Entries replace the log from their first index on, and a Ready's snapshot replaces all of it.",
+	ReadBack: "Let your Storage return exactly what was saved, and no error for a valid call. " +
+		"Entries replace the log from their first index on, and a Ready's snapshot replaces all of it.",
 	WriteOrder:            "Write atomically, or in this order: snapshot, entries, HardState, and last the state machine's own data. Sync each file before you write the next.",
 	KeepAcknowledged:      "Store all fields, and sync each file and its directory before you rely on it, also when you compact.",
 	SyncAtStart:           "When you open the storage, cut off a torn last write. Write again all data whose sync may have failed, because a second sync may skip it. Then sync the files and their directory.",

@@ -98,7 +98,7 @@ func (s *Schedule) WriteGoTest(w io.Writer, t GoTest) error {
 		"OwnWorkload": s.Workload != nil && t.Workload == "",
 	})
 	if err != nil {
-		return fmt.Errorf("rafttest: cannot generate the Go test of a schedule: %w", err)
+		return fmt.Errorf("rafttest: cannot generate the Go test of a schedule: %w; please report this bug in the library", err)
 	}
 	file, err := format.Source([]byte(b.String()))
 	if err != nil {

@@ -125,7 +125,7 @@ func Parse(r io.Reader) (*Schedule, error) {
 			name, value, _ := strings.Cut(text, ": ")
 			i := slices.IndexFunc(settings, func(set cluster.Setting) bool { return set.Name == name })
 			if i < 0 {
-				err = fmt.Errorf("unknown setting %q", name)
+				err = unknownSetting(name, settings)
 			} else {
 				err = settings[i].Read(value)
 			}
@@ -143,7 +143,15 @@ func Parse(r io.Reader) (*Schedule, error) {
 		return nil, err
 	}
 	if line == 0 {
-		return nil, fmt.Errorf("%w: the text is empty", ErrSchedule)
+		return nil, fmt.Errorf("%w: the text is empty; pass the contents of a schedule.txt that Check or Report has written", ErrSchedule)
 	}
 	return s, nil
+}
+
+func unknownSetting(name string, settings []cluster.Setting) error {
+	var names []string
+	for _, set := range settings {
+		names = append(names, set.Name)
+	}
+	return fmt.Errorf("unknown setting %q: must be one of %s", name, strings.Join(names, ", "))
 }

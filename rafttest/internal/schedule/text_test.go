@@ -27,7 +27,7 @@ func TestParseNamesTheWrongLine(t *testing.T) {
 		scheduleTitle + "\n\ntick 1 n:1000001":   "argument n (1000001) must be at most 1000000",
 		scheduleTitle + "\n\ntick x":             `line 3: "x" is not a number`,
 		scheduleTitle + "\n\ntick 1 now":         `unknown argument "now" of the action`,
-		scheduleTitle + "\n\npropose 1":          "a proposal or a read needs the argument op or data",
+		scheduleTitle + "\n\npropose 1":          `a proposal or a read needs the argument "op" or "data"`,
 		scheduleTitle + "\n\nchange 1 soon":      `unknown transition "soon" of a configuration change`,
 		scheduleTitle + "\n\nchange 1 auto 4":    `invalid configuration change "4"`,
 		scheduleTitle + "\n\ndeliver 1 MsgApp":   `"1" must be two numbers separated by "->"`,
