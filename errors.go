@@ -77,6 +77,18 @@ var (
 	ErrTwoHistories = fmt.Errorf("%w: two histories exist", ErrDataLoss)
 )
 
+// reportBug ends the text of an internal error.
+const reportBug = "; keep this member's data, and report this as a bug in the library, " +
+	"unless the program uses a RawNode concurrently, or its Storage returns other data than was saved"
+
+// storageError wraps the error that a method of the Storage has returned for a read of what.
+func storageError(what, method string, err error) error {
+	if errors.Is(err, ErrDataLoss) { // a restart does not help, and err has its own advice
+		return fmt.Errorf("raft: reading %s: %w", what, err)
+	}
+	return fmt.Errorf("raft: reading %s: Storage.%s failed, which is fatal; fix the cause, and restart this member: %w", what, method, err)
+}
+
 // ProposalDroppedError says why a proposal was dropped.
 type ProposalDroppedError struct {
 	Reason DropReason
@@ -130,10 +142,19 @@ func (r DropReason) String() string {
 }
 
 func (e *ProposalDroppedError) Error() string {
-	if e.Reason == DropTransferring {
-		return fmt.Sprintf("%v: leadership is being transferred to member %d", ErrProposalDropped, e.Target)
+	detail := ""
+	switch e.Reason {
+	case DropTransferring:
+		detail = fmt.Sprintf(" to member %d; retry shortly", e.Target)
+	case DropTooMuchUncommitted:
+		detail = "; retry when more entries are committed"
+	case DropNotMember:
+		detail = "; retry on the next leader"
+	case DropOtherTerm:
+		detail = "; repeat any checks that it relies on, and retry in the current term"
+	default: // the reason implies what to do
 	}
-	return fmt.Sprintf("%v: %v", ErrProposalDropped, e.Reason)
+	return fmt.Sprintf("%v: %v%s", ErrProposalDropped, e.Reason, detail)
 }
 
 // Is matches ErrProposalDropped.

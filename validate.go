@@ -11,14 +11,26 @@ import (
 // At a million entries a second, a cluster would reach it after more than a hundred thousand years.
 const maxNumber = 1 << 62
 
-func malformed(m *raftpb.Message, reason string) error {
-	return &MalformedError{Type: m.GetType(), From: m.GetFrom(), Reason: reason}
+// malformed rejects a message that a correct member never sends.
+func malformed(m *raftpb.Message, problem string) error {
+	return ignored(m, problem, "if this recurs, look for a bug in the transport or in the sender")
+}
+
+// ignored rejects a message for a problem that needs its own advice.
+func ignored(m *raftpb.Message, problem, advice string) error {
+	return &MalformedError{Type: m.GetType(), From: m.GetFrom(), Reason: problem + "; the message was ignored; " + advice}
+}
+
+func localMessageError(m *raftpb.Message) error {
+	return fmt.Errorf("%w: %v from member %d; "+
+		"the message was ignored; pass Step only messages that came from Ready.Messages of a member", ErrStepLocalMsg, m.GetType(), m.GetFrom())
 }
 
 // secondLeader rejects a message of another leader in the same term. Two leaders in one term break
 // Election Safety (§5.2), and no member can repair that.
 func (r *raft) secondLeader(m *raftpb.Message) error {
-	err := malformed(m, fmt.Sprintf("two leaders in one term: member %d is already the leader of term %d", r.lead, r.term))
+	err := ignored(m, fmt.Sprintf("two leaders in one term: member %d is already the leader of term %d", r.lead, r.term),
+		"stop all members, keep their data, and check their initial peers and their storage")
 	if m.Type == raftpb.MsgHeartbeat { // log only for heartbeats: they recur, so that is enough
 		r.rivalHeard(m, err)
 	}
@@ -27,7 +39,7 @@ func (r *raft) secondLeader(m *raftpb.Message) error {
 
 // impossible panics, because checkMessage should have rejected the message.
 func (r *raft) impossible(m *raftpb.Message) error {
-	panic(fmt.Sprintf("raft: internal error: no handler for %v: %s", m.Type, r.describe()))
+	panic(fmt.Sprintf("raft: internal error: no handler for %v: %s"+reportBug, m.Type, r.describe()))
 }
 
 // checkMessage rejects messages that break the protocol, so that no peer can trigger an assertion.
@@ -36,7 +48,8 @@ func (r *raft) checkMessage(m *raftpb.Message) error {
 	case m == nil:
 		return malformed(m, "the message is nil")
 	case m.To != r.id && m.To != None:
-		return malformed(m, fmt.Sprintf("addressed to member %d, but this is member %d; check the transport's addresses", m.To, r.id))
+		return ignored(m, fmt.Sprintf("addressed to member %d, but this is member %d", m.To, r.id),
+			"check the transport's addresses")
 	case m.From == None:
 		return malformed(m, "missing sender (From is 0)")
 	case m.Term > maxNumber || m.Index > maxNumber || m.LogTerm > maxNumber || m.Commit > maxNumber ||
@@ -52,7 +65,8 @@ func (r *raft) checkMessage(m *raftpb.Message) error {
 	}
 	switch {
 	case m.From == r.id && m.Type != raftpb.MsgReadIndex: // ownRead explains how a read can come back to its sender
-		return malformed(m, "the sender has this member's own ID; check for duplicate IDs and wrong addresses")
+		return ignored(m, "the sender has this member's own ID",
+			"check for duplicate IDs and wrong addresses")
 	case m.Term == 0 && m.Type != raftpb.MsgReadIndex:
 		return malformed(m, "missing term (Term is 0)")
 	}
@@ -67,7 +81,8 @@ func (r *raft) checkMessage(m *raftpb.Message) error {
 		raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp, raftpb.MsgTimeoutNow, raftpb.MsgTimeoutNowRefused:
 		return nil
 	}
-	return malformed(m, "unknown message type")
+	return ignored(m, "unknown message type",
+		"check the sender's version, and the transport")
 }
 
 func checkProposed(m *raftpb.Message) error {
@@ -130,7 +145,8 @@ func checkSnapshot(m *raftpb.Message) error {
 		return malformed(m, fmt.Sprintf("the snapshot's term (%d) must be between 1 and the message's Term (%d)",
 			meta.GetTerm(), m.Term))
 	case len(meta.GetConfState().GetVoters()) == 0:
-		return malformed(m, "the snapshot's ConfState has no voters; the sender must store one with each snapshot")
+		return ignored(m, "the snapshot's ConfState has no voters",
+			"the sender must store a ConfState with each snapshot")
 	}
 	if _, err := confchange.FromConfState(meta.GetConfState()); err != nil {
 		return malformed(m, err.Error())

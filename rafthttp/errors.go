@@ -106,8 +106,49 @@ func (e *RefusedError) permanent() bool {
 	}
 }
 
-// refusal returns an error with which this member refuses something. Transport.refuse later sets
-// its field By.
+// refusal returns an error with which this member refuses something, with the usual advice for the reason. The advice
+// is part of Message, so that both members log it. Transport.refuse later sets the field By.
 func refusal(reason Reason, format string, args ...any) *RefusedError {
+	refused := refusalWithAdvice(reason, format, args...)
+	if advice := reason.advice(); advice != "" {
+		refused.Message += "; " + advice
+	}
+	return refused
+}
+
+// refusalWithAdvice is like refusal, for a text that has its own advice.
+func refusalWithAdvice(reason Reason, format string, args ...any) *RefusedError {
 	return &RefusedError{Reason: reason, Message: fmt.Sprintf(format, args...)}
+}
+
+// advice says what follows from a refusal, and what to do. It is empty if each refusal says that itself.
+func (r Reason) advice() string {
+	switch r {
+	case ReasonBadRequest:
+		return "check that the request comes from a member, and that no proxy changes it"
+	case ReasonUnverified:
+		return "check the certificates and TLS settings of both members"
+	case ReasonRemoved:
+		return "shut the removed member down; its server can rejoin only as an empty member with a new id"
+	case ReasonStopped, ReasonBusy:
+		return "no action is needed: the sender will retry"
+	case ReasonFrameTooLarge:
+		return "raise the receiver's MaxFrameSize to that of the sender"
+	case ReasonGarbage:
+		return "the sender will reconnect; if this recurs, check the network and any proxy"
+	case ReasonForged, ReasonMisdirected, ReasonWrongStream:
+		return "the message was dropped; if this recurs, look for a bug in the sender"
+	case ReasonProcess:
+		return "the message was dropped; if this recurs, fix that error on the receiver"
+	case ReasonSnapshotTooLarge:
+		return "raise that limit on the receiver, or it cannot catch up"
+	case ReasonSnapshotCut:
+		return "the leader will send a snapshot again; if this recurs, check the network and any proxy"
+	case ReasonSnapshotCorrupt:
+		return "the leader will send a snapshot again; if this recurs, check the network, and the sender's call of SendSnapshot"
+	case ReasonSnapshotSink:
+		return "the receiver cannot catch up until that is fixed; the leader keeps trying"
+	default:
+		return ""
+	}
 }

@@ -173,7 +173,7 @@ func logFailure(log *slog.Logger, err error) {
 	case isWrongSetup(err):
 		log.Warn("the handshake with a peer failed: check its URL, the certificates and any proxy", "err", err)
 	default:
-		log.Info("no connection to peer", "err", err)
+		log.Info("no connection to peer; retrying", "err", err)
 	}
 }
 

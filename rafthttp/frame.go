@@ -26,15 +26,17 @@ const (
 func appendFrame(b []byte, m *raftpb.Message, limit int) ([]byte, error) {
 	size := raftpb.MessageSize(m)
 	if size > limit {
-		return b, fmt.Errorf("%w: a message of %d bytes is over the limit of %d (MaxFrameSize)", ErrTooLarge, size, limit)
+		return b, fmt.Errorf("%w: a message of %d bytes is over the limit of %d (MaxFrameSize); "+
+			"send smaller entries, or raise MaxFrameSize on all members", ErrTooLarge, size, limit)
 	}
 	if cost := messageCost(m, size); cost > costLimit(limit) {
 		return b, fmt.Errorf("%w: a message of %d bytes would take %d bytes in memory when decoded, "+
-			"over the limit of %d (4 times MaxFrameSize)", ErrTooLarge, size, cost, costLimit(limit))
+			"over the limit of %d (4 times MaxFrameSize); "+
+			"send smaller entries, or raise MaxFrameSize on all members", ErrTooLarge, size, cost, costLimit(limit))
 	}
 	out, err := raftpb.AppendMessage(binary.AppendUvarint(b, uint64(size)), m)
 	if err != nil {
-		return b, fmt.Errorf("encoding a message: %w", err)
+		return b, fmt.Errorf("rafthttp: a message that was passed to Send cannot be encoded, and was dropped: %w", err)
 	}
 	return out, nil
 }

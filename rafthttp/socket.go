@@ -22,7 +22,8 @@ const (
 	recordsPerWrite = 4
 )
 
-var errNoProgress = errors.New("rafthttp: the peer has stopped reading (Config.WriteTimeout)")
+var errNoProgress = errors.New("rafthttp: the peer has stopped reading (Config.WriteTimeout); " +
+	"the network may be down, or the peer's Raft.Process may be blocked")
 
 // socket is a dialled connection, below Config.TLS. A write may take any time, as long as it makes progress.
 //

@@ -41,12 +41,24 @@ type DamageError struct {
 }
 
 func (e *DamageError) Error() string {
-	return fmt.Sprintf("%v: %s at offset %d: %s", ErrDamaged, e.File, e.Offset, e.Reason)
+	return fmt.Sprintf("%v: %s at offset %d: %s; check the disk, keep the files, and do not truncate or edit them: "+
+		"the member can rejoin its cluster only with an empty log and a new id", ErrDamaged, e.File, e.Offset, e.Reason)
 }
 
 // Is matches ErrDamaged and raft.ErrDataLoss.
 func (e *DamageError) Is(target error) bool {
 	return target == ErrDamaged || target == raft.ErrDataLoss
+}
+
+// reportBug ends the text of an internal error.
+const reportBug = "; keep the log's files, and report this as a bug in the library"
+
+// indexAdvice returns the end of the text of an error whose cause may be an index outside the log.
+func indexAdvice(cause error) string {
+	if errors.Is(cause, raft.ErrCompacted) || errors.Is(cause, raft.ErrUnavailable) {
+		return "; pass the index of an applied entry that is still in the log"
+	}
+	return ""
 }
 
 // appliedError is the error of Group.SetApplied.
@@ -61,7 +73,7 @@ func (e *appliedError) Error() string {
 	case errors.Is(e.cause, raft.ErrCompacted):
 		advice = "; restore the state machine from the snapshot first"
 	case errors.Is(e.cause, raft.ErrUnavailable):
-		advice = "; the log has lost entries, or belongs to another state machine"
+		advice = "; the log has lost entries, or belongs to another state machine: keep both, and check that they come from the same member"
 	}
 	return fmt.Sprintf("raftlog: group %d: the applied index %d is outside the log's range [%d, %d]: %v%s",
 		e.group, e.applied, e.first, e.last, e.cause, advice)

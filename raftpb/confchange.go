@@ -54,7 +54,8 @@ func DecodeConfChange(e *Entry) (ConfChangeI, error) {
 		return nil, fmt.Errorf("raftpb: entry %d of type %v carries no configuration change", e.GetIndex(), e.GetType())
 	}
 	if err := proto.Unmarshal(e.GetData(), cc); err != nil {
-		return nil, fmt.Errorf("raftpb: cannot decode the configuration change in entry %d: %w", e.GetIndex(), err)
+		return nil, fmt.Errorf("raftpb: cannot decode the configuration change in entry %d: %w; "+
+			"its Data is corrupt, or was not proposed with ProposeConfChange", e.GetIndex(), err)
 	}
 	return cc, nil
 }

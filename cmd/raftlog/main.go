@@ -22,6 +22,10 @@ const usage = `usage: raftlog dump DIR
 Prints all records of the log in DIR, one per line, and reports any corruption and its location.
 `
 
+const damageAdvice = `The lines marked DAMAGED show where. Check the disk, keep the files, and do not truncate or edit them.
+The member can rejoin its cluster only with an empty log and a new id.
+`
+
 func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
@@ -37,6 +41,9 @@ func run(args []string, stdout, stderr io.Writer) int {
 	err := raftlog.Dump(w, args[1], raftlog.Options{})
 	if err := errors.Join(err, w.Flush()); err != nil {
 		fmt.Fprintln(stderr, err)
+		if errors.Is(err, raftlog.ErrDamaged) {
+			fmt.Fprint(stderr, damageAdvice)
+		}
 		return 1
 	}
 	return 0

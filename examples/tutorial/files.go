@@ -68,7 +68,7 @@ func (d directory) open(name string) (*checkedFile, error) {
 	}
 	size, err := verify(f)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("reading %s: %w", d.join(name), err), f.Close())
+		return nil, errors.Join(fmt.Errorf("cannot read the data file %s: %w", d.join(name), err), f.Close())
 	}
 	return &checkedFile{io.NewSectionReader(f, 0, size), f}, nil
 }
@@ -86,7 +86,8 @@ func verify(f raftlog.File) (int64, error) {
 	}
 	stored, err := io.ReadAll(io.NewSectionReader(f, size, crc32.Size))
 	if err == nil && !bytes.Equal(stored, sum.Sum(nil)) {
-		return 0, errors.New("the file is corrupt: replace this member under a new id")
+		return 0, errors.New("the file is corrupt: check the disk, keep this directory, " +
+			"and replace this member by an empty one with a new id (-init join)")
 	}
 	return size, err
 }
