@@ -40,7 +40,11 @@ func TestBackupTurnsToAnotherMember(t *testing.T) {
 	half := make([]byte, 1<<20)
 	copy(half, sqlitefile.Magic)
 	half[16], half[30] = 0x10, 2 // 512 pages of 4 KiB
-	u.expect(cli.ExitFailed, "backup b --url "+serve(t, n[1].failingHandler(half)), "that member's logging output")
+	u.expect(cli.ExitFailed, "backup b --url "+serve(t, n[1].failingHandler(half)), "partial download: .*disk is full")
+	balancer := http.NewServeMux() // sends the query for the cause to another member
+	balancer.Handle("/raft/", n[1].failingHandler(half))
+	balancer.Handle("/raft/progress", n[2].failingHandler(nil))
+	u.expect(cli.ExitFailed, "backup b --url "+serve(t, balancer), "that member's logging output")
 	u.expect(cli.ExitFailed, "backup - --url "+broken+","+n[2].url)
 	require.Equal(t, []string{"d1", "d2", "d3"}, must(filepath.Glob("*")))
 	for _, bad := range []string{full, broken} {
