@@ -100,8 +100,8 @@ func TestHistoryFailureExplainsItself(t *testing.T) {
 The first difference appears at the command {"Key":"(.)","By":(\d)}. There, v1 returned \d, and this code returns \d+.
 In a member that restores the snapshot that v1 took there, 1 command later, the result of {.*} is \d+.
 In a member that replays the log, it is \d+.
-Apply must do with stored commands what it did before.*
-Delete this file only when.*$`, failure)
+Fix your state machine: Apply must do with stored commands what it did before.*
+The history file .*v1.history holds .* Delete it only when.*$`, failure)
 }
 
 func TestHistoryOfProtobufCommands(t *testing.T) {

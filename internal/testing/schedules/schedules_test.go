@@ -102,7 +102,7 @@ func TestSchedulesFailWithoutTheirFixes(t *testing.T) {
 				require.NoError(t, err)
 				t.Fatalf("The schedule passes without its fix. With the seeds up to %d, the result is:\n%s", seeds, out)
 			}
-			require.Contains(t, out, ": "+s.breaks+", in seed ")
+			require.Contains(t, out, ` breaks the rule "`+s.breaks+`"`)
 			require.NotContains(t, out, "panic: ") // the simulator reports a panic as a broken rule
 		})
 	}

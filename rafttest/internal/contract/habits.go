@@ -50,7 +50,7 @@ func Implements[M any](create func(dir string) M, dir string) (persistent, close
 	isInterface := any(sample) == nil
 	if isInterface {
 		if dir, err = os.MkdirTemp(dir, "sample-"); err != nil {
-			return false, false, fmt.Errorf("rafttest: cannot create a temporary directory for the state machines: %w", err)
+			return false, false, fmt.Errorf("rafttest: cannot create a temporary directory for the state machines: %w; check that the directory for temporary files is writable and has space", err)
 		}
 		if err := recovered(func() error { sample = create(dir); return nil }); err != nil {
 			return false, false, fmt.Errorf("rafttest: the function New, which creates the state machine, fails: %w; "+

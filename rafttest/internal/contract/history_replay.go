@@ -174,8 +174,9 @@ func (r *replay) compareWithRecord(now visible) {
 	compare := func(what string, recorded summary, have any) {
 		if !recorded.matches(have) && r.notes[what] == "" {
 			_, text := recorded.parts()
-			r.notes[what] = fmt.Sprintf("%s:%d: all copies agree, but no longer show what %s recorded: %s, the %s was %s, and now is %s. "+
-				"If you did not intend that, all members may be losing the same data. In that case, fix the state machine. "+
+			r.notes[what] = fmt.Sprintf("%s:%d: your state machine no longer shows what release %s recorded in this history file: %s, the %s was %s, and now is %s. "+
+				"Upgraded members still agree with each other. If you intended the change, do nothing. "+
+				"If not, all members may be losing the same data: fix Apply or the read. "+
 				"This notice does not fail the test.", r.path, s.line, r.release, r.when(), what, text, show(have))
 		}
 	}
@@ -213,8 +214,9 @@ func (r *replay) explain(f *finding) error {
 	case f.cause == stateAltered:
 		remedy = keepMeaning
 	}
-	return fmt.Errorf("%s:%d: an upgrade from %s would make members differ or stop.\n%s.\nIn a member that %s, %s.\n%s\n"+
-		"Delete this file only when no log, snapshot or backup of %[3]s is left. See docs/program/changing.md",
+	return fmt.Errorf("%s:%d: an upgrade from %s would make members differ or stop.\n%s.\nIn a member that %s, %s.\nFix your state machine: %s\n"+
+		"The history file %[1]s holds the commands and snapshots that release %[3]s recorded for this test. "+
+		"Delete it only when no log, snapshot or backup of %[3]s is left. See docs/program/changing.md",
 		r.path, r.steps[r.at].line, r.release, first, who, f.example, remedy)
 }
 

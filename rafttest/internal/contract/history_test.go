@@ -90,7 +90,7 @@ func TestHistoryLogsLossBeyondTheShownText(t *testing.T) {
 	log := &logged{TB: t}
 	_, err := release(func(*plainShop) int { return 0 }).Replay(log, dir)
 	require.NoError(t, err)
-	assert.Contains(t, log.text, "all copies agree, but no longer show what v1 recorded")
+	assert.Contains(t, log.text, "no longer shows what release v1 recorded")
 }
 
 func TestHistoryComparesDigests(t *testing.T) {

@@ -213,7 +213,7 @@ func (r *machineRun) work(h *machineHost) {
 		return
 	}
 	if err != nil {
-		r.fail(Recovers, "host %d: %v", h.id, err)
+		r.fail(Recovers, "host %d gets an unexpected error while it starts or runs its members: %v", h.id, err)
 		return
 	}
 	stepped := h.active

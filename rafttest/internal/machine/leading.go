@@ -113,7 +113,7 @@ func (r *machineRun) checkWaiter(g *machineGroup) {
 		began := r.now
 		r.waitUntil(func() bool { return m.sim.Applied() > before }, "replicate a command to a follower on which a client waits")
 		if r.now > began+noticeSteps && leader.sim.View().Leads == term {
-			r.fail(Recovers, "%v has applied a command only %d simulation steps after its leader; "+
+			r.fail(Recovers, "%v has applied a command too late, %d simulation steps after its leader; "+
 				"a follower on which a client waits must apply it within %d", m, r.now-began, noticeSteps)
 		}
 		m.waitsUntil = r.now

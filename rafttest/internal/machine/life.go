@@ -27,9 +27,9 @@ func (r *machineRun) checkVersion(m *machineMember, settled bool) {
 	unfounded := said > 0 && len(m.sim.View().Members) == 0
 	switch {
 	case tooHigh || tooLow:
-		r.fail(TrueStatus, "%v reports %d as the lowest version of all members, but the lowest version is %d", m, said, lowest)
+		r.fail(TrueStatus, "%v reports %d as the lowest program version of all members, but the lowest version is %d", m, said, lowest)
 	case unfounded:
-		r.fail(TrueStatus, "%v reports %d as the lowest version of all members, although it knows no members yet", m, said)
+		r.fail(TrueStatus, "%v reports %d as the lowest program version of all members, although it knows no members yet", m, said)
 	}
 }
 

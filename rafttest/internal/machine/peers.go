@@ -149,7 +149,7 @@ func (r *peersRun) poseStranger(address string) {
 			continue
 		}
 		if err := s.sim.Pose(strangerID, address); err != nil {
-			r.fail(Recovers, "%v: %v", s, err)
+			r.fail(Recovers, "%v fails on a simulated request from an impostor: %v", s, err)
 		}
 	}
 }
@@ -208,7 +208,7 @@ func (r *peersRun) stepServer(s *peerServer) {
 	case errors.Is(err, replica.ErrRemoved) && s.displaced:
 		r.wipe(s, leastDownSteps) // the operator moves the directory aside
 	case err != nil:
-		r.fail(Recovers, "%v: %v", s, err)
+		r.fail(Recovers, "%v has stopped unexpectedly, or cannot start: %v", s, err)
 	}
 }
 

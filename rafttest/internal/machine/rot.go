@@ -73,7 +73,7 @@ func (r *machineRun) rot(m *machineMember, e machineEvent) {
 	}
 	names, err := m.sim.SnapshotFiles()
 	if err != nil {
-		r.fail(Recovers, "%v: %v", m, err)
+		r.fail(Recovers, "the simulator cannot list the snapshot files of %v: %v", m, err)
 	}
 	r.crash(m.host, false, e.length)
 	const bytesKept = 30

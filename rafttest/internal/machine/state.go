@@ -32,7 +32,7 @@ func (r *machineRun) askState(c *machineClient, e machineEvent) bool {
 	default:
 		var err error
 		if c.state, err = r.backup(e.other); err != nil {
-			r.fail(SnapshotIsWhole, "Snapshot fails on a new state machine: %v", err)
+			r.fail(SnapshotIsWhole, "cannot take a snapshot of a new state machine after a few commands: %v", err)
 			return false
 		}
 		t.restores = append(t.restores, c)
@@ -79,8 +79,8 @@ func (t *machineTruth) restoreAt() *machineClient {
 	case c.restoredAt != 0:
 		t.r.fail(AppliedOnce, "%s on %v has taken effect twice, at indexes %d and %d", c.describe(), c.member, c.restoredAt, t.last())
 	case !bytes.Equal(state, c.state):
-		t.r.fail(SingleCopy, "%s on %v has written the state %s to the log, instead of the requested %s",
-			c.describe(), c.member, show(state), show(c.state))
+		t.r.fail(SingleCopy, "Member.Restore on %v was given the backup %s, but the library has replicated other bytes: %s",
+			c.member, show(c.state), show(state))
 	}
 	c.restoredAt = t.last()
 	return c
@@ -108,7 +108,7 @@ func (t *machineTruth) checkSnapshot(c *machineClient) {
 		return
 	}
 	if slices.ContainsFunc(t.entries[at:c.knownIndex], func(e trueEntry) bool { return e.IsCommand || e.restore != nil }) {
-		t.r.fail(cluster.Linearizability, "Snapshot on %v has returned with a stale snapshot at index %d, "+
+		t.r.fail(cluster.Linearizability, "Member.Snapshot on %v has returned with a stale snapshot at index %d, "+
 			"although a client had already seen the effect of index %d", c.member, at, c.knownIndex)
 	}
 }
@@ -116,8 +116,7 @@ func (t *machineTruth) checkSnapshot(c *machineClient) {
 // checkAlarm checks that no member is reported as diverged. The other rules notice if one really is.
 func (r *machineRun) checkAlarm(m *machineMember, diverged bool) {
 	if diverged {
-		r.fail(cluster.NoFalseAlarm, "%v reports that members have diverged, although their states equal that of an unreplicated state "+
-			"machine: check that equal states give equal digests", m)
+		r.fail(cluster.NoFalseAlarm, "%v reports that members have diverged, although all results and reads so far were right", m)
 	}
 }
 
