@@ -30,7 +30,7 @@ func (g *gaps) add(missing bool, format string, args ...any) {
 // untested returns the gaps of n runs. It names no gap that follows from another one.
 func (p Program) untested(c program.Coverage, n int) (g gaps) {
 	if p.Only != "" {
-		g.add(true, "all episodes but %q, because Program.Only leaves out all other faults; remove it once the bug is fixed", p.Only)
+		g.add(true, "all episodes (groups of faults) but %q, because Program.Only selects just that one; clear Program.Only once the bug is fixed", p.Only)
 		return g
 	}
 	off := program.AllFaults &^ program.Faults(p.ExtraFaults)
@@ -105,8 +105,8 @@ func (g *gaps) addFlips(p Program, c program.Coverage) {
 	case c.OnFS == 0:
 		g.add(true, "FlippedBits, because no file is on Server.FS; store your files on that simulated disk")
 	case c.Flips == 0:
-		g.add(true, "FlippedBits, because no file on Server.FS had a byte to flip: "+
-			"the test skips bytes whose corruption could look like a torn last write; check your checksums in a test of your own")
+		g.add(true, "FlippedBits, because the test found no byte on Server.FS that it may flip "+
+			"(it skips bytes whose corruption could look like a torn last write); check your checksums in a test of your own")
 	default:
 		g.add(names != "", "flipped bits in these files, because a flip there could look like a torn last write "+
 			"(check their checksums in a test of your own): %s", names)
@@ -144,14 +144,16 @@ func (g *gaps) addCalls(p Program, c program.Coverage, n int) {
 }
 
 func (g *gaps) addMembers(c program.Coverage) {
-	g.add(c.Outages == 0 && c.Watched > 0, "that the others serve while a member is down, which needs three voters; set Program.Members to 3 or more")
-	g.add(c.Outages == 0 && c.Watched == 0, "that the others serve while a member is down, which needs three members; "+
-		"set Program.Members to 3 or more, and call Server.Watch if Process.Add or Process.Operate is set")
+	g.add(c.Outages == 0 && c.Watched > 0, "that the cluster serves requests while one member is down, which needs three voters; "+
+		"set Program.Members to 3 or more")
+	g.add(c.Outages == 0 && c.Watched == 0, "that the cluster serves requests while one member is down, which needs three members; "+
+		"set Program.Members to 3 or more, and also call Server.Watch if Process.Add or Process.Operate is set")
 	g.add(c.Outages > 0 && c.LongOutages == 0, "an outage of over 400 election timeouts, which only two of any 20 consecutive seeds have; "+
 		"pass at least 20 runs to Program.Check")
 	g.add(c.Joins == 0, "members that join, because Process.Add is nil; set it if your program can add members")
 	g.add(c.Joins > 0 && c.Watched > 0 && c.NewLeaders == 0,
-		"a leader that joined while a member was down, which needs an even seed and three voters; pass at least 2 runs to Program.Check, "+
+		"a new member that joins and becomes leader while an old member is down; this needs three voters, and a run with an even seed: "+
+			"pass at least 2 runs to Program.Check, "+
 			"and let Process.Add add a voter even while another one is down")
 	g.add(c.Removals == 0, "members that leave, which needs Process.Remove and three members; set Process.Remove if your program can remove members, "+
 		"and Program.Members to 3 or more")

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 
@@ -205,7 +206,7 @@ func check(t testing.TB, run func(Options) (Result, error), o Options, n int, di
 				err = f.write(dir, o, test)
 			}
 			if err != nil {
-				return fmt.Sprintf("seed %d: %v; the report files could not be written: %v\n%s", o.Seed, r.Violation, err, likelyCause(r.Violation.Rule))
+				return fmt.Sprintf("seed %d: %v; the report files could not be written: %v\n%s", o.Seed, r.Violation, err, likelyCause(r.Violation))
 			}
 			return f.String()
 		}
@@ -226,14 +227,22 @@ var notices io.Writer = os.Stderr
 
 // notDecided says what to do if checking a history takes too long.
 const notDecided = "checking the state machine's responses for linearizability took too long; " +
-	"give Workload.Model a Partition, or let clients use new keys after a few operations"
+	"set Workload.Model.Partition to split the history by key, or let the Workload use each key for only a few operations"
 
 // likelyCause says where to look for the bug that breaks a rule of the simulator.
-func likelyCause(broken Rule) string {
-	if broken == StateMachineSafety || broken == Linearizability || broken == NoPanic {
-		return "if the run has your own state machine or Workload, look for the bug there first; otherwise please report it as a bug in the library"
+func likelyCause(v *Violation) string {
+	const otherwise = "otherwise please report it as a bug in the library"
+	switch {
+	case v.Rule == StateMachineSafety && strings.Contains(v.Detail, "state machine"): // its other checks concern only the log
+		return "if the run has your own state machine, check that Apply and Snapshot are deterministic, " +
+			"and that Restore rebuilds the whole state from a snapshot; " + otherwise
+	case v.Rule == Linearizability:
+		return "if the run has your own state machine or Workload, check that Workload.Model describes what the state machine returns, " +
+			"and that Restore rebuilds the whole state; " + otherwise
+	case v.Rule == NoPanic:
+		return "if the panic comes from your own state machine or Workload, fix it there; " + otherwise
 	}
-	return "this rule checks the library, not your state machine: please report the failure, with the seed and these files"
+	return "this is a bug in the library, not in your code: please report it to the library's maintainers, with this output and any files listed below"
 }
 
 // String describes the violation, and names the files that show it.
@@ -246,7 +255,7 @@ func (f *Failure) String() string {
 		text += "\nthe failure did not repeat each time: the state machine is probably not deterministic\n" +
 			"usual causes, in Apply or Snapshot, are map iteration order, the time, and random numbers"
 	} else if v := f.Result.Violation; v != nil {
-		text += "\n" + likelyCause(v.Rule)
+		text += "\n" + likelyCause(v)
 	}
 	for _, path := range f.Files {
 		text += "\n\t" + path

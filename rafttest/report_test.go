@@ -24,7 +24,7 @@ func TestReportWritesFiles(t *testing.T) {
 	o := Options{Duration: time.Second, NewStateMachine: simtest.NewTouchy}
 	dir := t.TempDir()
 	text := check(t, run, o, 100, dir, GoTest{Package: packageOf("report_test.go")})
-	assert.Contains(t, text, "no panic: a command")
+	assert.Contains(t, text, `violation of rule "no panic": a command`)
 	seeds, err := os.ReadDir(dir)
 	require.NoError(t, err)
 	require.Len(t, seeds, 1)
@@ -70,7 +70,7 @@ func TestReportOfUnrepeatableFailure(t *testing.T) {
 				return moody{cluster.NewRegisters(), func() bool { commands++; return panics(commands) }}
 			}}
 			text := check(t, run, o, 100, t.TempDir(), GoTest{})
-			assert.Contains(t, text, "no panic: a mood")
+			assert.Contains(t, text, `violation of rule "no panic": a mood`)
 			assert.Contains(t, text, "the failure did not repeat each time: the state machine is probably not deterministic")
 			assert.NotContains(t, text, "are enough to break the rule")
 			assert.NotContains(t, text, "schedule.txt")
@@ -86,7 +86,16 @@ func TestReportWithoutScheduleShowsRun(t *testing.T) {
 	require.Len(t, f.Files, 2)
 	assert.True(t, strings.HasSuffix(f.Files[0], "run.txt"))
 	assert.True(t, strings.HasSuffix(f.Files[1], "run.html"))
-	assert.Contains(t, f.String(), "progress: no more")
+	assert.Contains(t, f.String(), `violation of rule "progress": no more`)
+}
+
+func TestLikelyCauseBlamesStateMachineOnlyIfInvolved(t *testing.T) {
+	for detail, want := range map[string]string{
+		"member 1 cannot restore its state machine from the snapshot at index 3": "check that Apply and Snapshot are deterministic",
+		"member 1 applies index 5 right after index 3":                           "this is a bug in the library",
+	} {
+		assert.Contains(t, likelyCause(&Violation{Rule: StateMachineSafety, Detail: detail}), want)
+	}
 }
 
 // logged is a testing.TB that stores the logged lines.

@@ -55,5 +55,5 @@ func (printingTest) Errorf(format string, args ...any) {
 func ExampleWatch() {
 	runLoop(printingTest{})
 	// Output:
-	// rafttest: rule WriteBeforeAck: member 1 acknowledged the entries up to index 1, but its Storage ends at index 0
+	// rafttest: your code breaks rule WriteBeforeAck: member 1 acknowledged the entries up to index 1, but its Storage ends at index 0
 }

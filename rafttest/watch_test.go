@@ -66,7 +66,7 @@ func TestContractClaims(t *testing.T) {
 		broken, _, _ := strings.Cut(tt.want, ":")
 		bugs = append(bugs, simtest.PlantedBug{Rule: rule.Rule(broken), Name: tt.name, Find: func(t *testing.T, _ rule.Rule) string {
 			report := tt.outcome(t).reports.firstError()
-			assert.Regexp(t, "^rafttest: rule "+tt.want+".*\n  Fix: ", report)
+			assert.Regexp(t, "^rafttest: (?:your code breaks|violation of) rule "+tt.want+".*\n  Fix: ", report)
 			return report
 		}})
 	}
@@ -543,7 +543,7 @@ func TestWatchExplainsOnlyFailedTests(t *testing.T) {
 	}{
 		{false, []func(*raft.Config){noApplied}, "^$"},
 		{true, []func(*raft.Config){noApplied}, "ResumeAtApplied: member 2 restarted with a snapshot at index 4, but got the entries from index 4 on to apply again"},
-		{true, []func(*raft.Config){noApplied, ownStorage}, "ResumeAtApplied: member 2 restarted without Config.Applied, and got the entries from index 4 on"},
+		{true, []func(*raft.Config){noApplied, ownStorage}, "ResumeAtApplied: member 2 restarted without Config.Applied, so it was asked to apply its compacted log from index 4 on"},
 		{true, []func(*raft.Config){ownStorage}, "^$"},
 	} {
 		c := newRawCluster(t)

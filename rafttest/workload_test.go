@@ -38,7 +38,7 @@ func TestExampleWorkloadPassesUnderProgram(t *testing.T) {
 
 func TestExampleWorkloadFindsItsBugs(t *testing.T) {
 	tier.LongWithRace(t)
-	const tooLarge = ` messages with 10\d{5} or more bytes of data that never reached .*does the transport limit the size`
+	const tooLarge = ` messages with 10\d{5} or more bytes of data that never reached .*your transport may limit the size`
 	for _, tt := range []struct {
 		name string
 		bugs storeBugs
@@ -46,7 +46,7 @@ func TestExampleWorkloadFindsItsBugs(t *testing.T) {
 	}{
 		{"appends of up to 64 KiB", storeBugs{limited: raftpb.MsgApp, limit: 64 << 10}, `DeliverEventually: member \d has sent \d+ MsgApp` + tooLarge},
 		{"snapshots of up to 1 MiB", storeBugs{limited: raftpb.MsgSnap, limit: 1 << 20}, `DeliverEventually: member \d has sent \d+ MsgSnap` + tooLarge},
-		{"a snapshot is merged", storeBugs{merges: true}, `ApplyInOrder: member \d got a Ready.Snapshot .*replace the whole state`},
+		{"a snapshot is merged", storeBugs{merges: true}, `ApplyInOrder: member \d got a Ready.Snapshot .*replaces the whole state`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			defer program.EmptyPools()
@@ -58,7 +58,7 @@ func TestExampleWorkloadFindsItsBugs(t *testing.T) {
 				if f := program.Run(t, cfg).Failure; f != nil {
 					t.Logf("seed %d: %v", cfg.Seed, f)
 					require.NotEmpty(t, f.Suspects)
-					assert.Regexp(t, "^rule "+tt.want, f.Suspects[0])
+					assert.Regexp(t, "^your code breaks rule "+tt.want, f.Suspects[0])
 					return
 				}
 			}

@@ -80,7 +80,8 @@ func (e *env) noMember(id uint64) error {
 
 // violationf returns the error for a violated rule of Raft, and says where to look for the bug.
 func violationf(format string, values ...any) error {
-	return fmt.Errorf(`%w; please report this as a bug in the library, unless the script has wiped a disk or given "add" data that Raft cannot produce`,
+	return fmt.Errorf(`%w; please report this as a bug in the library, unless the script causes it: `+
+		`by "crash" with "wipe", or by "add" with a log, term, vote or commit index that no real cluster could have`,
 		fmt.Errorf(format, values...))
 }
 

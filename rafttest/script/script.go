@@ -207,7 +207,7 @@ func (a *args) fail(format string, values ...any) {
 func (a *args) word(what string) string {
 	w, ok := a.optional()
 	if !ok {
-		a.fail("%s is missing; the documentation of package script lists the arguments of each command", what)
+		a.fail("%s is missing; the documentation of package rafttest/script lists the arguments of each command", what)
 	}
 	return w
 }

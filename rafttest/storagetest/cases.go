@@ -129,7 +129,7 @@ func testCompact(tr *trial) {
 	tr.do(committedEntries(tr))
 	if tr.start == 0 {
 		tr.t.Skipf("not checked (not a failure): compaction, because Compact has removed none of %d entries; if your store compacts at all, "+
-			"shrink its segments and the number of entries that it keeps", tr.compacted)
+			"configure it for this test to remove entries sooner, for example with smaller segment files", tr.compacted)
 	}
 }
 

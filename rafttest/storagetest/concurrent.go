@@ -183,7 +183,7 @@ func (sh *sharedLog) checkEntries(before progress, sp span, got []*raftpb.Entry,
 	case slices.ContainsFunc(after.cuts[before.finishedCuts:], func(cut uint64) bool { return cut < sp.hi }):
 		return nil // the core ignores any result for entries that were replaced meanwhile
 	case sp.hi-1 > after.saved.last():
-		return fmt.Errorf("LastIndex is at least %d, but the saved log ends at index %d", sp.hi-1, after.saved.last())
+		return fmt.Errorf("LastIndex has returned %d or more, but the saved log ends at index %d", sp.hi-1, after.saved.last())
 	case sh.mayBeCompacted(sp.lo, err):
 		return nil
 	case errors.Is(err, raft.ErrUnavailable) && sp.hi-1 > before.acknowledged:

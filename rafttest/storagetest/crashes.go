@@ -113,8 +113,9 @@ func (sub *subject) testSyncAtStart(t testing.TB, _ crashKind) {
 func (sub *subject) testSnapshotData(t testing.TB, _ crashKind) {
 	for _, size := range []int{smallData, largeData} {
 		if !sub.returnsData(t, size) {
-			t.Skipf("not checked (not a failure): Save refuses a snapshot with %d arbitrary bytes of Data, or Snapshot does not return the Data. "+
-				"That is correct only if your application keeps the Data elsewhere, or parses it; otherwise let the store keep the Data", size)
+			t.Skipf("not checked (not a failure): whether a snapshot's Data survives a crash, because your store's Save refuses %d arbitrary bytes as Data, "+
+				"or its Snapshot does not return them. Ignore this if your application keeps the Data elsewhere, or accepts only its own format; "+
+				"otherwise make the store save and return the Data", size)
 		}
 		sub.try(t, func(tr *trial) {
 			w := receivedSnapshot(tr, 5)
@@ -172,10 +173,12 @@ func (sub *subject) testInsideCalls(t testing.TB, kind crashKind) {
 	}
 	switch longest {
 	case 0:
-		t.Skip("not checked (not a failure): no call fails after FailAfter(0); let FailAfter make the disk fail")
+		t.Skip("not checked (not a failure): crashes inside Save, CreateSnapshot and Compact, because they all succeed " +
+			"after the test has called your store's FailAfter(0); implement FailAfter(n) so that every disk operation after the next n fails")
 	case maxSteps:
-		t.Skipf("checked in part (not a failure): a call still fails after FailAfter(%d), so crashes in its later steps are not tested; "+
-			"let FailAfter count fewer, larger steps", maxSteps-1)
+		t.Skipf("checked in part (not a failure): crashes late in a Save, CreateSnapshot or Compact are not tested, "+
+			"because one such call needs more than %d disk operations, as counted by your store's FailAfter, and the test tries no more; "+
+			"to test them, make FailAfter count larger units, such as whole writes instead of bytes", maxSteps-1)
 	}
 }
 

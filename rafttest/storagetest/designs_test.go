@@ -374,7 +374,7 @@ func TestLossyDesignFails(t *testing.T) {
 		"compacts without a snapshot":  {ignoresCreateSnapshot, "rule CompactBehindSnapshot"},
 		"never finishes a snapshot": {func(d *design) {
 			d.snapshot = func() (*raftpb.Snapshot, error) { return nil, raft.ErrSnapshotTemporarilyUnavailable }
-		}, "Run waits up to 10s"},
+		}, "the test calls Snapshot for up to 10s"},
 		"returns an old snapshot without its term": {delaysSnapshots(func(s *raftpb.Snapshot) *raftpb.Snapshot {
 			s.Metadata.Term = 0
 			return s

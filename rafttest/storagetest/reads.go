@@ -175,7 +175,7 @@ func testReturnedStays(tr *trial) {
 		for _, r := range results {
 			if err := r.check(r.got, r.log); err != nil {
 				tr.hint = "Copy the log before you overwrite entries, and use a new slice for each result."
-				tr.require(breach(rule.ReadOnlyData, "a slice that Entries returned earlier was modified by a later write: it now reads as if %v", err))
+				tr.require(breach(rule.ReadOnlyData, "a slice that Entries returned earlier was modified by a later write: checking that slice again finds that %v", err))
 			}
 		}
 	}

@@ -75,13 +75,13 @@ func (s *snapshots) forgetUndone(got state, runsAhead bool) {
 
 // checkSnapshot requires a correct snapshot that covers the entries before the log.
 func (s saved) checkSnapshot(got state, lost rule.Rule) *rule.Finding {
-	const waited = "Run waits up to %v for a snapshot that is made in the background"
+	const waited = "the test calls Snapshot for up to %v, in case your store makes snapshots in the background"
 	index := got.snapIndex()
 	switch {
 	case !got.asked:
 		return nil
 	case index < s.start:
-		return breach(lost, "the snapshot at index %d has replaced the log, but is lost ("+waited+")", s.start, longPatience)
+		return breach(lost, "the snapshot at index %d has replaced the log, but Snapshot no longer returns it ("+waited+")", s.start, longPatience)
 	case index < got.start:
 		return breach(rule.CompactBehindSnapshot, "entries %d-%d are neither in the log nor in the snapshot ("+waited+")",
 			index+1, got.start, longPatience)
@@ -130,7 +130,7 @@ func (s saved) checkConfAtStart(got state) *rule.Finding {
 			"which is neither that of the snapshot at index %d, nor that of the applied index %d", got.conf, got.snapIndex(), got.applied)
 	default:
 		return breach(rule.SnapshotMatchesIndex, "InitialState returns the ConfState {%v}, but the snapshot at index %d has {%v}\n  "+
-			"If the state machine is on disk and ahead of the snapshot, let the adapter implement raft.AppliedStorage.",
+			"If the state machine is on disk and ahead of the snapshot, let your storagetest.Store implement raft.AppliedStorage.",
 			got.conf, got.snapIndex(), ofSnapshot)
 	}
 	return nil

@@ -201,7 +201,7 @@ func (tr *trial) reopen(kind crashKind, unreadable rule.Rule) state {
 	}
 	name, crash := kind.method(tr.store)
 	if crash == nil {
-		tr.t.Skipf("not checked (not a failure): the reopened store, a %T, has no method for %s; let Reopen, "+
+		tr.t.Skipf("not checked (not a failure): the reopened store, a %T, has no method to simulate %s; let Reopen, "+
 			"Restart and LosePower return the same type as the function that you pass to Run", tr.store, kind)
 	}
 	tr.timeline = append(tr.timeline, name)
@@ -289,13 +289,13 @@ func (tr *trial) require(f *rule.Finding) {
 	if f != nil {
 		if tr.ignoredError {
 			finding, _, _ := strings.Cut(f.Text, "\n") // its own advice does not apply
-			f = breach(rule.CheckDiskErrors, "a disk operation has failed, but no call has returned its error, and now %s", finding)
+			f = breach(rule.CheckDiskErrors, "the test made a disk operation fail, but your store returned no error, and now %s", finding)
 		}
 		if tr.hint != "" {
 			f.Text += "\n  " + tr.hint
 		}
 		calls := tr.timeline[max(0, len(tr.timeline)-shownCalls):]
-		tr.t.Fatalf("%v\n  The last calls:\n    %s\n  See %s", f, strings.Join(calls, "\n    "), rule.Manual)
+		tr.t.Fatalf("%v\n  The test's last calls to your store:\n    %s\n  See %s", f, strings.Join(calls, "\n    "), rule.Manual)
 	}
 }
 

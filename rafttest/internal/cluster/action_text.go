@@ -190,7 +190,7 @@ func (r *lineReader) action(a *Action) {
 		case "n":
 			a.N = r.number(value)
 			if a.N > mostN {
-				r.fail("argument n (%d) must be at most %d", a.N, mostN)
+				r.fail("the number after \"n:\" is %d, but must be at most %d", a.N, mostN)
 			}
 		case "op":
 			client, number := r.pair(value, "/")
@@ -253,7 +253,8 @@ func (r *lineReader) change() *raftpb.ConfChangeV2 {
 	for word := r.word(); word != "" && r.err == nil; word = r.word() {
 		i := slices.Index(changeSigns[:], word[0])
 		if i < 0 {
-			r.fail("invalid configuration change %q: must be one of the signs %q and a member ID", word, changeSigns[:])
+			r.fail("invalid configuration change %q: must be a sign followed by a member ID, as in +4; "+
+				"the signs are + (add a voter), ~ (add a learner), - (remove) and = (update)", word)
 			break
 		}
 		cc.Changes = append(cc.Changes, &raftpb.ConfChangeSingle{

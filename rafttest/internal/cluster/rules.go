@@ -152,7 +152,9 @@ type Violation struct {
 	message Selector
 }
 
-func (v *Violation) Error() string { return fmt.Sprintf("%s: %s", v.Rule, v.Detail) }
+func (v *Violation) Error() string {
+	return fmt.Sprintf("violation of rule %q: %s", v.Rule, v.Detail)
+}
 
 func (v *Violation) at(m *Member, indexes ...uint64) {
 	for _, i := range indexes {

@@ -77,7 +77,7 @@ func (s *sessions) snapshot() []byte {
 }
 
 var errTruncated = errors.New("rafttest: cannot restore a truncated snapshot: the simulator's own header is incomplete, " +
-	"which is not a bug in your state machine")
+	"which is not a bug in your state machine; please report it as a bug in the library")
 
 func (s *sessions) restore(b []byte) error {
 	s.last = nil

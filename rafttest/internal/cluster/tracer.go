@@ -166,7 +166,7 @@ func (t *tracer) Finish(title string, info []trace.Field) *trace.Trace {
 }
 
 func (t *tracer) violation(v *Violation) *trace.Violation {
-	text, _, _ := strings.Cut(v.Error(), "\n")
+	text, _, _ := strings.Cut(string(v.Rule)+": "+v.Detail, "\n")
 	e := trace.Event{Kind: trace.Fail, Text: text}
 	if len(v.Members) > 0 && t.c.Member(v.Members[0]) != nil {
 		e.Member = v.Members[0]

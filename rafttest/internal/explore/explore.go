@@ -167,7 +167,7 @@ func (m *Model) check() error {
 	case size < 1 || size > maxExplored:
 		problem = fmt.Sprintf("Setup.Members plus Joiners (%d) must be from 1 to %d", size, maxExplored)
 	case m.Ticks == 0 && !m.Setup.DisableCheckQuorum && !m.forgetful:
-		problem = "Setup.DisableCheckQuorum must be set if Ticks is 0"
+		problem = "Ticks is 0, but the quorum check needs ticks: set Setup.DisableCheckQuorum to true, or set Ticks and Drift"
 	case m.Ticks > 0 && (m.Drift < 1 || m.Drift > maxDrift):
 		problem = fmt.Sprintf("Drift (%d) must be from 1 to %d if Ticks is set", m.Drift, maxDrift)
 	case m.Ticks > maxSpent || m.Ticks < 0:

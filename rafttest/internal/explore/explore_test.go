@@ -82,11 +82,11 @@ func TestSearchEndsWithItsContext(t *testing.T) {
 func TestInvalidModelsAreRefused(t *testing.T) {
 	plain := model(t, "replication")
 	for problem, spoil := range map[string]func(*Model){
-		"Setup.Members plus Joiners (6) must be from 1 to 5":           func(m *Model) { m.Joiners = 3 },
-		"Setup.DisableCheckQuorum must be set if Ticks is 0":           func(m *Model) { m.Setup.DisableCheckQuorum = false },
-		"Drift (0) must be from 1 to 100 if Ticks is set":              func(m *Model) { m.Ticks = 3 },
-		"Ticks (-1) must be from 0 to 200":                             func(m *Model) { m.Ticks = -1 },
-		"a field of Budget is 201, but must be from 0 to 200, or Many": func(m *Model) { m.Budget.Drops = 201 },
+		"Setup.Members plus Joiners (6) must be from 1 to 5":                                                         func(m *Model) { m.Joiners = 3 },
+		"Ticks is 0, but the quorum check needs ticks: set Setup.DisableCheckQuorum to true, or set Ticks and Drift": func(m *Model) { m.Setup.DisableCheckQuorum = false },
+		"Drift (0) must be from 1 to 100 if Ticks is set":                                                            func(m *Model) { m.Ticks = 3 },
+		"Ticks (-1) must be from 0 to 200":                                                                           func(m *Model) { m.Ticks = -1 },
+		"a field of Budget is 201, but must be from 0 to 200, or Many":                                               func(m *Model) { m.Budget.Drops = 201 },
 	} {
 		m := plain
 		spoil(&m)

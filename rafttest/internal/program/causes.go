@@ -64,7 +64,8 @@ func (q *inquiry) earlyAnswer() diagnosis {
 		if when.answer.Orphans > when.call.Orphans {
 			other = "; during that call, the member applied a proposal from before its restart"
 		}
-		return q.suspect(rule.AnswerAfterApply, "member %d acknowledged Process.Do(%s) at %.3fs, before any Ready had that command as committed%s",
+		return q.suspect(rule.AnswerAfterApply, "member %d returned success from Process.Do(%s) at %.3fs, "+
+			"before that command was in the CommittedEntries of any Ready%s",
 			when.member, quoteShort(inputOf(write).Data), when.at.Seconds(), other)
 	}
 	return diagnosis{}
@@ -89,8 +90,8 @@ func (q *inquiry) orphanAnswer() diagnosis {
 	if !isDoubted(q.first) || !slices.ContainsFunc(q.ops, showsState) || !q.fits(ops, theEnd) {
 		return diagnosis{}
 	}
-	return q.suspect(rule.AnswerAfterApply, "during the call with the wrong result, member %d applied a proposal from before its restart. "+
-		"Its later responses are right: did the call get the result of that proposal?", when.member)
+	return q.suspect(rule.AnswerAfterApply, "while the client waited for the wrong response, member %d applied a proposal from before its restart. "+
+		"Its later responses are right, so it may have given the client the result of that old proposal", when.member)
 }
 
 // emptyResult applies only to the first write that succeeds without a result. After that, the Model is known to expect some.
@@ -101,8 +102,8 @@ func (q *inquiry) emptyResult() diagnosis {
 	if i < 0 || !q.isFirst(q.all[i]) || !q.fits(q.without(q.isFirst), q.first.Return) {
 		return diagnosis{}
 	}
-	return q.suspect(rule.Setup, "Process.Do succeeded on member %d with an empty result: return the state machine's result, "+
-		"or let the Model accept an empty one, which is not nil", circumstancesOf(q.first).member)
+	return q.suspect(rule.Setup, "Process.Do succeeded on member %d with an empty result, which Workload.Model rejects: "+
+		"return the state machine's result, or let Model.Step accept an empty, non-nil []byte as the output", circumstancesOf(q.first).member)
 }
 
 // isBehind reports whether a member has answered a read before it acknowledged all entries that were committed at its start.
@@ -174,8 +175,8 @@ func (q *inquiry) lateState() diagnosis {
 		if q.fits(ops, theEnd) {
 			d := q.blame(isSame)
 			later := circumstancesOf(q.ops[i])
-			d.suspects = []rule.Finding{rule.ReadAfterIndex.Findingf("member %d served a read from an old state. At %.3fs, it returned %s, "+
-				"although no write had begun in between", later.member, later.at.Seconds(), quoteShort(q.ops[i].Output.([]byte)))}
+			d.suspects = []rule.Finding{rule.ReadAfterIndex.Findingf("member %d served a read from an old state. At %.3fs, the same read returned %s instead, "+
+				"although no write had begun between the two reads", later.member, later.at.Seconds(), quoteShort(q.ops[i].Output.([]byte)))}
 			return d
 		}
 	}
@@ -200,8 +201,8 @@ func (q *inquiry) lateRestore() (d diagnosis) {
 			}
 			if last, when := restores[len(restores)-1], circumstancesOf(read); last.IsSnapshot && d.suspects == nil {
 				d = q.suspect(rule.AckEveryReady, "member %d had acknowledged the snapshot at index %d, "+
-					"but served Process.Query(%s) from an older state at %.3fs. Later its response was right: "+
-					"does it call Advance or AckApply while it still restores in the background?",
+					"but served Process.Query(%s) from an older state at %.3fs. Later its response was right, "+
+					"so it may call Advance or AckApply while it still restores in the background",
 					when.member, last.Index, quoteShort(inputOf(read).Data), when.at.Seconds())
 				d.suspects[0].Fix = "Finish the restore before you acknowledge the snapshot, and before you apply later entries. " +
 					"If another goroutine restores, call AckAppend in place of Advance, and let that goroutine apply and call AckApply."
@@ -308,7 +309,7 @@ func (q *inquiry) secondProposal() diagnosis {
 		return diagnosis{}
 	}
 	return q.suspect(rule.ProposeOnce, "during Process.Do(%s), member %d proposed more commands than clients gave it, "+
-		"and the responses suggest that this one was applied more than once", quoteShort(inputOf(write).Data), circumstancesOf(write).member)
+		"and the responses suggest that the command of this call was applied more than once", quoteShort(inputOf(write).Data), circumstancesOf(write).member)
 }
 
 // surplus returns how many more proposals than writes began on a member during a write.
@@ -364,8 +365,8 @@ func (q *inquiry) outvoted(isDoubted func(porcupine.Operation) bool) diagnosis {
 	staysWrong := !q.fits(q.without(func(op porcupine.Operation) bool { return isDoubted(op) && op.Call < wrong.Return }), theEnd)
 	if when.call.Watched() && isContradicted && staysWrong && !q.undecided && !isBehind(wrong) && len(q.restoresBefore(wrong)) == 0 {
 		d.suspects = []rule.Finding{rule.ApplyInOrder.Findingf("only member %d gives wrong responses, "+
-			"and it has neither restarted nor received a snapshot since the first of these writes: does it apply each entry once, "+
-			"and deterministically?", when.member)}
+			"and it has neither restarted nor received a snapshot since the first write that they depend on. "+
+			"Check that it applies each entry once, and deterministically", when.member)}
 	}
 	return d
 }
@@ -437,19 +438,19 @@ func isDoubtful(r watch.Restore) bool { return r.Replays || r.AssumesSnapshot }
 func (q *inquiry) describeRestore(r watch.Restore, wrong porcupine.Operation, isDoubted func(porcupine.Operation) bool) rule.Finding {
 	isLater := func(op porcupine.Operation) bool { return isDoubted(op) && op.Return >= wrong.Return }
 	f := r.Finding
-	f.Text += fmt.Sprintf(". No later call shows that it had the right response to %s", quoteShort(inputOf(wrong).Data))
-	question := fmt.Sprintf("was its state exactly that of entry %d?", r.Index)
+	f.Text += fmt.Sprintf(". After that, it gave a wrong response to %s", quoteShort(inputOf(wrong).Data))
+	advice := fmt.Sprintf("Check that it restarts with exactly the state after entry %d", r.Index)
 	if r.IsSnapshot {
-		question = "was the snapshot complete, and did it replace the whole state before it was acknowledged?"
+		advice = "Check that the snapshot is complete, and that it replaces the whole state before you call Advance or AckApply"
 	} else if r.AssumesSnapshot {
-		question = "was its state machine still behind that snapshot?"
+		advice = "Check whether its state machine was still behind that snapshot at the restart"
 	}
 	switch {
 	case q.isOld(wrong, isLater):
 		f.Text += ". Its response is that of an older state"
 	case q.isAhead(r, wrong, isLater):
 		f.Text += ". Its response suggests that it has applied some commands twice"
-		question = fmt.Sprintf("did the restored state already have entries after index %d?", r.Index)
+		advice = fmt.Sprintf("Check whether the restored state already had entries after index %d", r.Index)
 		if r.IsSnapshot {
 			f.Rule = rule.SnapshotMatchesIndex
 		}
@@ -457,7 +458,7 @@ func (q *inquiry) describeRestore(r watch.Restore, wrong porcupine.Operation, is
 	if r.Replays && !r.AssumesSnapshot {
 		return f
 	}
-	f.Text += ": " + question
+	f.Text += ". " + advice
 	if !r.IsSnapshot && !r.AssumesSnapshot {
 		f.Fix = "Store the whole state together with the index of its last applied entry, also in a snapshot. At start, restore it, and set Config.Applied to that index."
 	}

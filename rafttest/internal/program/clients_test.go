@@ -35,8 +35,8 @@ func withoutResults(cfg program.Config) program.Config {
 
 func TestProgramJudgesASuccessWithoutItsResult(t *testing.T) {
 	cfg := withoutResults(callerWith(nil))
-	assert.Regexp(t, `(?s)^rule Linearizability.*the Model rejects:\s+\S+ member \d: Do\("k\d+"\) = ""\n`+
-		`Possible cause: rule Setup: Process.Do succeeded on member \d with an empty result`, program.Run(t, cfg).Failure)
+	assert.Regexp(t, `(?s)^violation of rule Linearizability.*the Model rejects:\s+\S+ member \d: Do\("k\d+"\) = ""\n`+
+		`Possible cause: invalid test setup, see rule Setup: Process.Do succeeded on member \d with an empty result`, program.Run(t, cfg).Failure)
 }
 
 func TestProgramPassesWritesThatHaveNoResult(t *testing.T) {

@@ -167,7 +167,7 @@ func (r *run) suspectFailures(found rule.Finding, failures []*diskFailure) []rul
 // suspectIdleProcess explains a lack of progress.
 func (r *run) suspectIdleProcess() []rule.Finding {
 	if f := r.sabotage.latest(); f != nil && !f.process.Crashed() {
-		return f.suspect(rule.StopOrRecover, "the same process still runs, and has not called Server.Fail")
+		return f.suspect(rule.StopOrRecover, "the same process still runs, and has not called Server.Fail, so a part of it may have stopped working")
 	}
 	return nil
 }

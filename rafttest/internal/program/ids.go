@@ -30,8 +30,8 @@ func (ids *raftIDs) learn(server, id uint64) error {
 	case id == raft.None:
 		return fmt.Errorf("the member at %s passed a Config without an ID to Server.Watch: set Config.ID first", addressOf(server))
 	case earlier != raft.None && earlier != id:
-		return fmt.Errorf("member %d passed a Config with a different ID (%d) to Server.Watch than before: derive the id from Server.ID, "+
-			"or store it and sync it before that call", earlier, id)
+		return fmt.Errorf("member %d passed a Config with a different ID (%d) to Server.Watch than before: a member must keep its id across restarts, "+
+			"so derive it from Server.ID, or store it and sync it before you call Server.Watch", earlier, id)
 	case other != 0 && other != server:
 		return fmt.Errorf("the members at %s and %s both passed a Config with ID %d to Server.Watch: use Server.ID, or another unique id",
 			addressOf(other), addressOf(server), id)

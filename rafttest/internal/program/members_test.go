@@ -19,7 +19,8 @@ func TestProgramFindsAMemberThatCannotAnswerANewLeader(t *testing.T) {
 			cfg.Members = members
 			for _, seed := range tier.Seeds(3) {
 				cfg.Seed = 2 * seed
-				want := fmt.Sprintf(`(?s)^rule Recovery.*Possible cause: rule DeliverEventually: member \d has missed the addition of member %d`, members+1)
+				want := fmt.Sprintf(`(?s)^violation of rule Recovery.*`+
+					`Possible cause: your code breaks rule DeliverEventually: member \d has missed the addition of member %d`, members+1)
 				assert.Regexp(t, want, program.Run(t, cfg).Failure, "seed %d", cfg.Seed)
 			}
 		})

@@ -227,7 +227,7 @@ func (p *page) markLosses(wait time.Duration) {
 
 // markFailure marks the event with the wrong answer. If that is -1, it adds an event.
 func (p *page) markFailure(f *Failure, at time.Duration, wrong int) {
-	text := strings.TrimPrefix(f.Finding.String(), fmt.Sprintf("rule %s: ", f.Rule))
+	_, text, _ := strings.Cut(f.Finding.String(), fmt.Sprintf("rule %s: ", f.Rule))
 	headline, rest := splitHeadline(text)
 	place := wrong
 	if wrong >= 0 {

@@ -148,6 +148,7 @@ func (r *run) judgeSilence() {
 		direction = "dialed to"
 	}
 	r.fail(rule.CloseSilentConnections.Findingf("member %d kept a silent connection that it had %s member %d, "+
-		"although its writes there got no response for %v. The cluster recovered only when the test reset the silent connections. Until then: %.300v",
+		"although its writes there got no response for %v. A silent connection stays open, but delivers no data. "+
+		"The cluster recovered only when the test reset the silent connections. The problem until then: %.300v",
 		r.nameOf(stall.From), direction, r.nameOf(stall.To), stall.Lasted.Round(time.Second), problem))
 }

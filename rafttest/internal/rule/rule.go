@@ -127,9 +127,20 @@ func (r Rule) Findingf(format string, args ...any) Finding {
 
 // String returns the rule, the text and the fix.
 func (f Finding) String() string {
-	text := fmt.Sprintf("rule %s: %s", f.Rule, f.Text)
+	text := fmt.Sprintf("%s rule %s: %s", f.Rule.verdict(), f.Rule, f.Text)
 	if fix := cmp.Or(f.Fix, Fixes[f.Rule]); fix != "" {
 		text += "\n  Fix: " + fix
 	}
 	return text
+}
+
+// verdict returns the words before the name of a broken rule. They say who is at fault, if that is known.
+func (r Rule) verdict() string {
+	switch r {
+	case Setup:
+		return "invalid test setup, see"
+	case SameCommittedEntries, Linearizability, Recovery:
+		return "violation of"
+	}
+	return "your code breaks"
 }

@@ -76,7 +76,7 @@ func newMachine() rafttest.StateMachine { return machine{} }
 	})
 	require.Error(t, err)
 	assert.Contains(t, out, "TestNoPanicInAScheduleOf7Actions")
-	assert.Contains(t, out, "no panic: 3")
+	assert.Contains(t, out, `violation of rule "no panic": 3`)
 	out, err = runGoTest(t, map[string]string{
 		"user_test.go": b.String(), "machine.go": strings.Replace(machine, "PANIC", "_ = c", 1),
 	})

@@ -24,7 +24,7 @@ func TestParseNamesTheWrongLine(t *testing.T) {
 		scheduleTitle + "\nweight: 3":            `line 2: unknown setting "weight"`,
 		scheduleTitle + "\nmembers: x":           `line 2: strconv.ParseUint: parsing "x"`,
 		scheduleTitle + "\n\nsleep 3":            `line 3: unknown action "sleep"`,
-		scheduleTitle + "\n\ntick 1 n:1000001":   "argument n (1000001) must be at most 1000000",
+		scheduleTitle + "\n\ntick 1 n:1000001":   `the number after "n:" is 1000001, but must be at most 1000000`,
 		scheduleTitle + "\n\ntick x":             `line 3: "x" is not a number`,
 		scheduleTitle + "\n\ntick 1 now":         `unknown argument "now" of the action`,
 		scheduleTitle + "\n\npropose 1":          `a proposal or a read needs the argument "op" or "data"`,

@@ -153,7 +153,8 @@ func (m *member) ConfChanged(applied raftpb.ConfChangeI, cs *raftpb.ConfState) {
 	case m.settingUp:
 		m.conf = result
 	case result.text != m.inForce.text:
-		m.accuse(rule.ApplyConfChanges, "called ApplyConfChange(%s), but has no committed change to apply; it has acknowledged entry %d",
+		m.accuse(rule.ApplyConfChanges, "called ApplyConfChange(%s), but no committed configuration change is waiting to be applied; "+
+			"it has acknowledged applying the entries up to index %d",
 			raftpb.DescribeConfChange(applied), m.applied)
 	}
 	m.enforce(result)

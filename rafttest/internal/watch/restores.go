@@ -69,7 +69,8 @@ func (m *member) noteReplay() {
 	}
 	r.Replays = true
 	if !r.AssumesSnapshot {
-		r.Finding = m.finding(rule.ResumeAtApplied, "restarted without Config.Applied, and got the entries from index %d on to apply",
+		r.Finding = m.finding(rule.ResumeAtApplied, "restarted without Config.Applied, so it was asked to apply its compacted log from index %d on, "+
+			"which its state machine may not expect",
 			m.start.first)
 	}
 }

@@ -63,12 +63,12 @@ func (m *member) suspectSize(to *member, kind raftpb.MessageType, s *sizes) []ru
 		return nil
 	}
 	f := m.finding(rule.DeliverEventually, "has sent %d %v messages with %d or more bytes of data that never reached Step on member %d, "+
-		"although heartbeats do. ", lost.count, kind, lost.smallest, to.id)
+		"although heartbeats arrive. ", lost.count, kind, lost.smallest, to.id)
 	if s.largestArrived == 0 {
-		f.Text += "None with data has ever arrived: does the transport limit the size, or drop this type?"
+		f.Text += "None with data has ever arrived, so your transport may limit the size of a message, or drop this type"
 		return []rule.Finding{f}
 	}
-	f.Text += fmt.Sprintf("None with over %d bytes has ever arrived: does the transport limit the size?", s.largestArrived)
+	f.Text += fmt.Sprintf("None with over %d bytes has ever arrived, so your transport may limit the size of a message", s.largestArrived)
 	f.Fix = "Raise the limits of the sender and the receiver, or split large messages. Config.MaxSizePerMsg limits neither a snapshot nor a single entry."
 	return []rule.Finding{f}
 }

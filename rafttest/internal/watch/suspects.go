@@ -128,7 +128,7 @@ func (c *Cluster) Suspects() (suspects []rule.Finding) {
 		longAgo := m.signs.ticks - longWait*m.start.electionTick
 		suspects = append(suspects, m.suspectFetch(longAgo)...)
 		if m.takenMark > 0 && m.writes.promisedMark == 0 && len(m.writes.pending) > 0 {
-			suspects = append(suspects, m.finding(rule.AckEveryReady, "has acknowledged no write since its start"))
+			suspects = append(suspects, m.finding(rule.AckEveryReady, "has received Readys to save, but has acknowledged none of them since its start"))
 		}
 		suspects = append(suspects, m.suspectLinks(ids, longAgo)...)
 	}
