@@ -16,7 +16,8 @@ var (
 	// ErrUnknownPeer: the Transport has no peer with this id.
 	ErrUnknownPeer = errors.New("rafthttp: unknown peer")
 	// ErrStopped: the Transport was stopped.
-	ErrStopped = errors.New("rafthttp: stopped")
+	ErrStopped = errors.New("rafthttp: stopped: Stop was called on this Transport, which cannot be used again; " +
+		"during a shutdown, no action is needed")
 	// ErrTooLarge: a message or a snapshot is over a limit of the Config, here or on the peer.
 	// Sending it again does not help. The error text names the limit.
 	ErrTooLarge = errors.New("rafthttp: message or snapshot too large")

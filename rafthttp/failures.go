@@ -28,10 +28,11 @@ type statusError struct {
 
 func (e *statusError) Error() string {
 	cause := "the peer's URL does not lead to a Raft member"
+	advice := "; check that URL, and any proxy"
 	if e.isUnavailable() {
-		cause = "the peer is not available"
+		cause, advice = "the peer is not available", ""
 	}
-	return fmt.Sprintf("%s: the handshake response is %q: %.200q", cause, e.status, e.body)
+	return fmt.Sprintf("%s: the handshake response is %q: %.200q%s", cause, e.status, e.body, advice)
 }
 
 // isUnavailable reports whether the status is 502, 503 or 504. A proxy responds with those while its backend is down.
@@ -169,7 +170,8 @@ func logFailure(log *slog.Logger, err error) {
 	case ok && refused.Reason == ReasonFrameTooLarge:
 		log.Error("the peer refuses a message that is too large: its MaxFrameSize is smaller than this member's", "detail", refused.Message)
 	case ok:
-		log.Warn("the peer refuses this member's connection", "reason", refused.Reason, "detail", refused.Message)
+		log.Warn("the peer refuses this member's connection", "reason", refused.Reason, "detail", refused.Message,
+			"refused_by", refused.By, "note", "this member is the sender, and keeps retrying; the member that refused wrote the detail")
 	case isWrongSetup(err):
 		log.Warn("the handshake with a peer failed: check its URL, the certificates and any proxy", "err", err)
 	default:

@@ -159,7 +159,7 @@ func (l *Log) markDirectory() error {
 	if err != nil {
 		// Open must work on a full disk. The next Open tries again.
 		l.opts.Logger.Warn("Cannot create the marker file that is used to detect deleted Raft log files; the next Open tries again",
-			"dir", l.dir, "error", err)
+			"dir", l.dir, "error", err, "remedy", "check the directory's permissions and free space; the log works without this file")
 		return nil
 	}
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {

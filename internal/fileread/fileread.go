@@ -39,11 +39,17 @@ func At(f File, b []byte, offset int64) (n int, err error) {
 	if isEnd(err) {
 		err = errShort
 	}
+	// An error of the operating system already has the path.
+	if named, ok := f.(interface{ Name() string }); ok && errors.Is(err, errShort) {
+		err = fmt.Errorf("%w (%s)", err, named.Name())
+	}
 	return 0, Failed(err)
 }
 
 // Failed returns an error that matches ErrFailed and its cause.
-func Failed(cause error) error { return fmt.Errorf("%w: %w", ErrFailed, cause) }
+func Failed(cause error) error {
+	return fmt.Errorf("%w: %w; to try again, restart the member if it has stopped, or else repeat the call", ErrFailed, cause)
+}
 
 func once(f File, b []byte, offset int64) (int, error) {
 	n, err := f.ReadAt(b, offset)

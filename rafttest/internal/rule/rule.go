@@ -91,7 +91,7 @@ var Fixes = map[Rule]string{
 	ReadOnlyData:     "Use a new buffer for each proposal and each received message. Copy the contents of a Ready before you change them. In a Storage, copy any bytes that the database may reuse or unmap later.",
 	KeepRunning:      "Keep calling Tick and receiving Readys. Never wait for a peer or a client in the loop: drop a message if its queue is full.",
 	FinishFetches:    "Call TakeFetches each time before your loop waits. Pass the result of each Fetch to Fetched, also if the read has failed or the term has changed.",
-	ProposeOnce:      "After Propose has returned nil, neither repeat a command nor report it as dropped, unless ProposeIn proves its loss, or the state machine skips duplicates.",
+	ProposeOnce:      "After Propose has returned nil, neither repeat a command nor report it as dropped, unless ProposeIn proves its loss, or the state machine skips duplicates. Skipping duplicates allows only the repeat, not the report. If a command may still be applied, return an error other than ErrProposalDropped, such as ctx.Err(): it means that the outcome is unknown. A command passed to ProposeIn is proved lost when the member applies an entry of a later term, and has neither applied the command nor received a snapshot since the call.",
 	AnswerAfterApply: "Acknowledge a write when its own entry is applied. Recognize it by an id that is unique across members and restarts.",
 	ReadAfterIndex:   "Call ReadIndex for each read, also on the leader. Then wait until the state machine has applied that index, as Node.WaitApplied does.",
 
