@@ -23,6 +23,7 @@ func TestReleaseTests(t *testing.T) {
 	for _, dir := range judged {
 		next.takeTests(t, old, dir)
 	}
+	next.takeDirectory(t, old, "docs") // the old tests run the recipes that users copied from the old manual
 	const releases = "internal/testing/released" // the old tests have no samples of their own version
 	next.add(t, releases, glob(t, old.path(releases, "releases.txt"))...)
 	for _, dir := range judged {
@@ -66,8 +67,13 @@ func (tr tree) takeTests(t *testing.T, old tree, dir string) {
 			tr.add(t, dir, name)
 		}
 	}
-	require.NoError(t, os.RemoveAll(tr.path(dir, "testdata")))
-	for _, data := range glob(t, old.path(dir, "testdata")) {
-		require.NoError(t, os.CopyFS(tr.path(dir, "testdata"), os.DirFS(data)))
+	tr.takeDirectory(t, old, filepath.Join(dir, "testdata"))
+}
+
+// takeDirectory replaces a directory by that of another version, which may have none.
+func (tr tree) takeDirectory(t *testing.T, old tree, dir string) {
+	require.NoError(t, os.RemoveAll(tr.path(dir)))
+	for _, source := range glob(t, old.path(dir)) {
+		require.NoError(t, os.CopyFS(tr.path(dir), os.DirFS(source)))
 	}
 }
