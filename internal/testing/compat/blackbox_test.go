@@ -23,7 +23,7 @@ func TestReleaseTests(t *testing.T) {
 	for _, dir := range judged {
 		next.takeTests(t, old, dir)
 	}
-	next.takeDirectory(t, old, "docs") // the old tests run the recipes that users copied from the old manual
+	next.takeDirectory(t, old, "docs")           // the old tests run the recipes that users copied from the old manual
 	const releases = "internal/testing/released" // the old tests have no samples of their own version
 	next.add(t, releases, glob(t, old.path(releases, "releases.txt"))...)
 	for _, dir := range judged {
