@@ -470,6 +470,7 @@ func (p *pki) issue(id uint64) tls.Certificate {
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth},
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+		DNSNames:    []string{"fe80::7%eth0"},
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, p.cert, &key.PublicKey, p.key)
 	require.NoError(p.t, err)

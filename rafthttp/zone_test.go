@@ -8,13 +8,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The certificates of these tests have the address 127.0.0.1. No certificate can have a zone.
-func TestTLSIgnoresZoneOfAddress(t *testing.T) {
+// The certificates of these tests have the address 127.0.0.1, and the name fe80::7%eth0.
+func TestTLSTakesAddressWithOrWithoutZone(t *testing.T) {
 	ca := newPKI(t)
-	for host, valid := range map[string]bool{"::ffff:127.0.0.1%eth0": true, "fe80::8%eth0": false} {
-		l, err := tls.Listen("tcp", "127.0.0.1:0", ca.server(2))
-		require.NoError(t, err)
-		defer l.Close()
+	l, err := tls.Listen("tcp", "127.0.0.1:0", ca.server(2))
+	require.NoError(t, err)
+	defer l.Close()
+	transport := &Transport{cfg: Config{TLS: ca.client(1)}}
+	connects := func(host string) bool {
 		go func() {
 			if c, err := l.Accept(); err == nil {
 				_ = c.(*tls.Conn).Handshake() // the client has the verdict
@@ -24,7 +25,17 @@ func TestTLSIgnoresZoneOfAddress(t *testing.T) {
 		raw, err := net.Dial("tcp", l.Addr().String())
 		require.NoError(t, err)
 		defer raw.Close()
-		_, err = (&Transport{cfg: Config{TLS: ca.client(1)}}).secure(t.Context(), raw, 2, host)
-		require.Equal(t, valid, err == nil, "%s: %v", host, err)
+		_, err = transport.secure(t.Context(), raw, 2, host)
+		return err == nil
+	}
+	for host, attempts := range map[string][]bool{
+		"::ffff:127.0.0.1%eth0": {true, true},
+		"fe80::7%eth0":          {false, true, true},
+		"fe80::7%eth1":          {false, false},
+		"fe80::8%eth0":          {false, false},
+	} {
+		for i, want := range attempts {
+			require.Equal(t, want, connects(host), "%s, attempt %d", host, i+1)
+		}
 	}
 }

@@ -26,11 +26,18 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-// tlsForNames returns a configuration with a self-signed certificate for these host names.
+// tlsForNames returns a configuration with a self-signed certificate for these host names and IP addresses.
 func tlsForNames(t *testing.T, names ...string) *tls.Config {
 	public, key, err := ed25519.GenerateKey(nil)
 	require.NoError(t, err)
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), DNSNames: names}
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour)}
+	for _, name := range names {
+		if ip := net.ParseIP(name); ip != nil {
+			template.IPAddresses = append(template.IPAddresses, ip)
+		} else {
+			template.DNSNames = append(template.DNSNames, name)
+		}
+	}
 	der, err := x509.CreateCertificate(nil, template, template, public, key)
 	require.NoError(t, err)
 	cert, err := x509.ParseCertificate(der)
@@ -47,6 +54,7 @@ func TestDialTakesAnyAddress(t *testing.T) {
 	t.Parallel()
 	odd := map[uint64]string{1: "unix:///run/a b.sock", 2: "größe:0", 3: "::"}
 	names := map[uint64]string{1: "alpha", 2: "beta", 3: "mesh://gamma"}
+	zoned := map[uint64]string{1: "[fe80::1%eth0]:7000", 2: "[fe80::1%eth0]:7001", 3: "[fe80::1%eth0]:7002"}
 	for _, tt := range []struct {
 		name        string
 		members     map[uint64]string
@@ -57,6 +65,9 @@ func TestDialTakesAnyAddress(t *testing.T) {
 		{name: "without TLS", members: odd},
 		{name: "TLS checks the address as a host name", members: names, certified: []string{"alpha", "beta", "gamma"}},
 		{name: "TLS refuses another name", members: names, certified: []string{"delta"}, unreachable: true},
+		{name: "TLS names an address without its zone", members: zoned, certified: []string{"fe80::1"}},
+		{name: "TLS names an address with its zone", members: zoned, certified: []string{"fe80::1%eth0"}},
+		{name: "TLS refuses another zone or address", members: zoned, certified: []string{"fe80::1%eth1", "fe80::2"}, unreachable: true},
 		{name: "TLS without names", members: odd, certified: []string{"delta"}, skipNames: true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

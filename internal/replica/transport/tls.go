@@ -7,11 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
 
+	"github.com/raft/raft/internal/certname"
 	"github.com/raft/raft/internal/replica/engine"
 )
 
@@ -85,7 +85,7 @@ func renewedCertificate(c *tls.Config, hello *tls.ClientHelloInfo, host string) 
 			return false
 		}
 		leaf, err := x509.ParseCertificate(chain.Certificate[0])
-		return err == nil && leaf.VerifyHostname(host) == nil
+		return err == nil && certname.Matches(leaf, host)
 	}
 	renewed, err := c.GetCertificate(hello)
 	if err != nil || renewed == nil {
@@ -100,22 +100,14 @@ func renewedCertificate(c *tls.Config, hello *tls.ClientHelloInfo, host string) 
 // hostOf returns the host in an address. With Config.Dial, an address may have no port.
 func hostOf(address string) string {
 	host, _, _ := net.SplitHostPort(address)
-	return withoutZone(cmp.Or(host, address))
-}
-
-// withoutZone removes the zone of an IPv6 address, which no certificate can name.
-func withoutZone(host string) string {
-	if address, err := netip.ParseAddr(host); err == nil && address.Zone() != "" {
-		return address.WithZone("").String()
-	}
-	return host
+	return cmp.Or(host, address)
 }
 
 // nameOf returns the name that a certificate must have for an address of Config.Dial. What stands before
 // a colon may be the same for all members, as in a URL, and must not count as their name.
 func nameOf(address string) string {
 	if u, err := url.Parse(address); err == nil && u.Hostname() != "" {
-		return withoutZone(u.Hostname())
+		return u.Hostname()
 	}
 	_, port, _ := net.SplitHostPort(address)
 	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
