@@ -47,7 +47,7 @@ func reachedPeer(err error) bool {
 }
 
 // otherURLs returns the URL that p advertises, and the one at which it last answered, except for
-// the URL that has failed. It returns none unless p is connected to this member.
+// the URL that has failed, and those of duplicates. It returns none unless p is connected to this member.
 func (t *Transport) otherURLs(p *peer, failed *url.URL) (others []*url.URL) {
 	t.mu.RLock()
 	in := t.inbound[inboundKey{from: p.id, kind: kindControl}]
@@ -61,7 +61,7 @@ func (t *Transport) otherURLs(p *peer, failed *url.URL) (others []*url.URL) {
 	if last := p.answeredAt.Load(); last != nil && (others == nil || others[0].String() != last.String()) {
 		others = append(others, last)
 	}
-	return slices.DeleteFunc(others, func(u *url.URL) bool { return u.String() == failed.String() })
+	return slices.DeleteFunc(others, func(u *url.URL) bool { return u.String() == failed.String() || p.duplicates.doubts(u.String()) })
 }
 
 // warnIfOneWay is called after a failure of the stream. It warns if the peer has stayed connected to

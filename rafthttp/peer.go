@@ -35,10 +35,11 @@ type peer struct {
 	// is set, OnRemoved is not called again for this peer.
 	removedUs atomic.Bool
 
-	writers   [kindSnapshot]*streamWriter // the index is the streamKind
-	received  [kindSnapshot]received      // the index is the streamKind
-	snapshots transfers
-	arrivals  arrivals
+	writers    [kindSnapshot]*streamWriter // the index is the streamKind
+	received   [kindSnapshot]received      // the index is the streamKind
+	snapshots  transfers
+	arrivals   arrivals
+	duplicates duplicates
 }
 
 // received counts the messages of one stream from a peer.
@@ -50,6 +51,7 @@ func newPeer(t *Transport, id uint64, u *url.URL) *peer {
 	p := &peer{t: t, id: id, url: u, instance: rand.Uint64(), arrivals: arrivals{cfg: &t.cfg}}
 	p.ctx, p.cancel = context.WithCancel(t.ctx)
 	p.maxFrame.Store(int64(t.cfg.MaxFrameSize))
+	p.duplicates.urls = map[string]bool{}
 	p.snapshots.retryNow, p.snapshots.backoff = newWakeup(), newBackoff(&t.cfg)
 	for kind := range kindSnapshot {
 		p.writers[kind] = newStreamWriter(p, kind)
