@@ -98,6 +98,7 @@ func main() {
 		cfg.Peers = []string{loopback(*port + 1), loopback(*port + 2), loopback(*port + 3)}
 	}
 	*clients = cmp.Or(*clients, loopback(*port+1000+int(*id)))
+	signal.Ignore(syscall.SIGPIPE) // or a log line ends the process, once the reader of the log has gone
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	var err error

@@ -51,6 +51,7 @@ func main() {
 	snapshot := flag.Int64("snapshot", 0, "take a snapshot of a group whenever its log has grown by this many `bytes` (default: 8 MiB)")
 	flag.Parse()
 	slog.SetLogLoggerLevel(slog.LevelWarn) // with 64 groups, changes of leaders and members would fill the log
+	signal.Ignore(syscall.SIGPIPE)         // or a log line ends the process, once the reader of the log has gone
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := run(ctx, *id, *port, *dir, *snapshot); err != nil {

@@ -47,6 +47,7 @@ func main() {
 		"used for member and client connections")
 	shell := flag.Bool("shell", false, "allow \"raftsql shell\", authenticated by the token in RAFT_TOKEN")
 	flag.Parse()
+	signal.Ignore(syscall.SIGPIPE) // or a log line ends the process, once the reader of the log has gone
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	listener, err := net.Listen("tcp", *clients)
