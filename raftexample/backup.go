@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/kvstore"
 	"github.com/raft/raft/raftexample/member"
@@ -114,7 +115,7 @@ func writeBackup(path string, fill func(io.Writer) error) (kvstore.Backup, error
 	if err := errors.Join(err, f.Close()); err != nil {
 		return kvstore.Backup{}, errors.Join(err, os.Remove(partial))
 	}
-	if err := os.Rename(partial, path); err != nil {
+	if err := oserr.RetryInUse(func() error { return os.Rename(partial, path) }); err != nil {
 		return kvstore.Backup{}, err
 	}
 	return backup, member.SyncDir(filepath.Dir(path))

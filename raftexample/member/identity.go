@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/raftexample/raftnode"
 	"github.com/raft/raft/raftexample/storage"
 	"github.com/raft/raft/raftlog"
@@ -173,7 +174,7 @@ func (me identity) write(dir string) error {
 	if err := writeSynced(path+".new", data); err != nil {
 		return err
 	}
-	if err := os.Rename(path+".new", path); err != nil {
+	if err := oserr.RetryInUse(func() error { return os.Rename(path+".new", path) }); err != nil {
 		return err
 	}
 	return SyncDir(dir)

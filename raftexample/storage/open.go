@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/oserr"
 )
 
 const (
@@ -204,7 +205,7 @@ func (s *Store) create() error {
 	s.db = nil
 	s.cache.Unref()
 	s.cache = nil
-	if err := s.opts.FS.Rename(s.opts.path(newDatabaseDir), s.opts.path(databaseDir)); err != nil {
+	if err := oserr.RetryInUse(func() error { return s.opts.FS.Rename(s.opts.path(newDatabaseDir), s.opts.path(databaseDir)) }); err != nil {
 		return err
 	}
 	return syncDirectory(s.opts.FS, s.opts.Dir)

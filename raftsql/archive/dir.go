@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/raftlog"
 )
 
@@ -61,7 +62,8 @@ func (d *dir) put(name string, content io.Reader) error {
 	if err := cmp.Or(copySteadily(f, content), f.Close(), raftlog.OS().MkdirAll(filepath.Dir(path))); err != nil {
 		return err
 	}
-	return cmp.Or(os.Rename(f.Name(), path), d.syncName(name))
+	err = oserr.RetryInUse(func() error { return os.Rename(f.Name(), path) })
+	return cmp.Or(err, d.syncName(name))
 }
 
 // syncName syncs each directory from an object up to the root. The Put that has made one may have failed, or may still run.

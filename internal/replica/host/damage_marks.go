@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
+	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/disk"
 )
 
@@ -51,7 +52,8 @@ func (m marks) read(kind string) (cause, err error) {
 
 // set makes a mark durable, in place of that of the other kind.
 func (m marks) set(kind, other string, cause error) error {
-	if err := m.me.fs.Rename(m.path(other), m.path(kind)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	err := oserr.RetryInUse(func() error { return m.me.fs.Rename(m.path(other), m.path(kind)) })
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("replica: %w", err)
 	}
 	return m.write(kind, cause)

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/raftlog"
@@ -186,7 +187,7 @@ func (i *Identity) write(data []byte) error {
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	if err := i.fs.Rename(i.path+spareSuffix, i.path); err != nil {
+	if err := oserr.RetryInUse(func() error { return i.fs.Rename(i.path+spareSuffix, i.path) }); err != nil {
 		return err
 	}
 	i.keepRoom(len(data))

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"unicode/utf8"
 
+	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
@@ -247,7 +248,8 @@ func writeFile(files raftlog.FS, name string, write func(io.Writer) error) error
 		err = errors.Join(write(w), w.Flush(), f.Sync(), f.Close())
 	}
 	if err == nil {
-		err = errors.Join(files.Rename(name+spareSuffix, name), files.SyncDir(filepath.Dir(name)))
+		err = oserr.RetryInUse(func() error { return files.Rename(name+spareSuffix, name) })
+		err = errors.Join(err, files.SyncDir(filepath.Dir(name)))
 	}
 	if err != nil {
 		return fmt.Errorf("replica: writing %s: %w", name, err)
