@@ -10,19 +10,19 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"time"
-
-	"github.com/raft/raft/internal/wholefile"
 )
 
 // Authority is a certificate authority (CA) that signs certificates. Its key file has no passphrase, so do not
 // store it on the servers that run the members.
+//
+// A file that it replaces keeps its owner and group, and a new file gets the owner of its directory, if the process
+// may set them. A key that was shared with its group alone stays so; any other key is private.
 type Authority struct {
 	files Files
 	// trusted are all certificates in files.Cert. There are several while the authority is being replaced.
@@ -48,6 +48,10 @@ func OpenAuthority(certFile, keyFile, name string) (*Authority, error) {
 				return nil, fmt.Errorf("the CA needs a certificate and a key, but only %s exists: restore the missing "+
 					"file, or remove the existing file to create a new CA", path)
 			}
+		}
+		// Unlike makeDir, this does not give the new key to the owner of a directory further up.
+		if err := os.MkdirAll(filepath.Dir(keyFile), 0o700); err != nil {
+			return a, err
 		}
 		return a, a.Rotate(name)
 	}
@@ -186,14 +190,4 @@ func writeKey(path string, key crypto.PrivateKey) error {
 		return err
 	}
 	return write(path, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), 0o600)
-}
-
-func write(path string, data []byte, mode os.FileMode) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
-	}
-	return wholefile.Write(path, mode, func(w io.Writer) error {
-		_, err := w.Write(data)
-		return err
-	})
 }

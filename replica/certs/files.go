@@ -1,0 +1,71 @@
+package certs
+
+import (
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/raft/raft/internal/wholefile"
+)
+
+// Root may renew the files that a member of another user loads. So a file keeps the owner and the group of the one
+// that it replaces, and a new file or directory gets the owner of its parent. Only root may give a file away, so
+// the errors of Chown are ignored.
+
+func write(path string, data []byte, mode os.FileMode) error {
+	dir := filepath.Dir(path)
+	if err := makeDir(dir); err != nil {
+		return err
+	}
+	return wholefile.Write(path, mode, func(w io.Writer) error {
+		f := w.(*os.File)
+		if old, err := os.Stat(path); err != nil {
+			_ = f.Chown(userOf(dir), -1)
+		} else if err := keepAccess(f, mode, old); err != nil {
+			return err
+		}
+		_, err := f.Write(data)
+		return err
+	})
+}
+
+// keepAccess gives f the owner and the group of old. A key that was shared with that group alone stays so, but one
+// that all could read becomes private.
+func keepAccess(f *os.File, mode os.FileMode, old fs.FileInfo) error {
+	const byGroup, byOthers = 0o040, 0o004
+	uid, gid := ownerOf(old)
+	if err := f.Chown(-1, gid); err == nil && old.Mode()&(byGroup|byOthers) == byGroup {
+		if err := f.Chmod(mode | byGroup); err != nil {
+			return err
+		}
+	}
+	_ = f.Chown(uid, -1)
+	return nil
+}
+
+// makeDir creates a directory and its parents, if they are missing.
+func makeDir(dir string) error {
+	parent := filepath.Dir(dir)
+	if _, err := os.Lstat(dir); err == nil || parent == dir {
+		return nil
+	}
+	if err := makeDir(parent); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	_ = os.Lchown(dir, userOf(parent), -1)
+	return nil
+}
+
+// userOf returns the owner of a directory, or -1.
+func userOf(dir string) (uid int) {
+	info, err := os.Stat(dir)
+	if err != nil {
+		return -1
+	}
+	uid, _ = ownerOf(info)
+	return uid
+}
