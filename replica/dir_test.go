@@ -26,7 +26,8 @@ func TestMemberWithoutItsLogIsRefused(t *testing.T) {
 		_, err = replica.Open(t.Context(), s.config(1), Counters{})
 		require.ErrorIs(t, err, replica.ErrConfig)
 		require.ErrorContains(t, err, "is gone")
-		require.NoError(t, os.MkdirAll(filepath.Join(log, "lost+found"), 0o755)) // a new file system
+		require.NoError(t, os.MkdirAll(filepath.Join(log, "lost+found"), 0o755))             // a new file system
+		require.NoError(t, os.WriteFile(filepath.Join(log, "._0000000001.log"), nil, 0o600)) // left by macOS
 	}
 }
 

@@ -30,6 +30,16 @@ func TestRun(t *testing.T) {
 	Run(t, path)
 }
 
+func TestRunIgnoresAttributesOfMacOS(t *testing.T) {
+	dir := filepath.Dir(save(t, sample))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "._script.txt"), []byte("\x00\x05\x16\x07"), 0o600))
+	Run(t, filepath.Join(dir, "*.txt"))
+
+	hidden := filepath.Join(dir, ".script.txt")
+	require.NoError(t, os.WriteFile(hidden, []byte(sample), 0o600))
+	Run(t, hidden)
+}
+
 func save(t *testing.T, text string) (path string) {
 	path = filepath.Join(t.TempDir(), "script.txt")
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))

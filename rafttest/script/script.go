@@ -24,6 +24,8 @@ func Run(t *testing.T, pattern string) {
 	if err != nil {
 		t.Fatalf("script: %v", err)
 	}
+	// macOS keeps the attributes of NAME in ._NAME.
+	paths = slices.DeleteFunc(paths, func(path string) bool { return strings.HasPrefix(filepath.Base(path), "._") })
 	if len(paths) == 0 {
 		t.Fatalf("script: no file matches %s; a relative pattern starts in the directory of the test's package", pattern)
 	}

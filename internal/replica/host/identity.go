@@ -10,6 +10,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/raft/raft/internal/notify"
@@ -116,7 +117,8 @@ func checkLog(files raftlog.FS, dir string) error {
 		return explainDir(dir, fmt.Errorf("replica: %w", err))
 	}
 	// Look for *.log files, not for any file: even a new file system contains lost+found.
-	if slices.ContainsFunc(names, func(name string) bool { return filepath.Ext(name) == ".log" }) {
+	// macOS keeps the attributes of NAME in ._NAME.
+	if slices.ContainsFunc(names, func(name string) bool { return filepath.Ext(name) == ".log" && !strings.HasPrefix(name, "._") }) {
 		return nil
 	}
 	return fmt.Errorf("%w: Dir: a member has run in %s, but its log in %s is gone. If the log's file system is "+

@@ -97,6 +97,20 @@ func TestSnapshotUnfinishedFileIsRemovedAtRestart(t *testing.T) {
 	requireFiles(t, d, d.Name(9, 3), newPart)
 }
 
+func TestSnapshotAttributesOfMacOSAreIgnored(t *testing.T) {
+	fs := memfs.New()
+	d := DirAt(fs, "snapshots", 7)
+	savedIn(t, d, engine.SnapshotInfo{Index: 9, Term: 3})
+	empty := d.Name(12, 3)
+	for _, name := range []string{filepath.Join("snapshots", "._"+filepath.Base(d.Name(9, 3))), empty} {
+		_, err := fs.Open(name, true)
+		require.NoError(t, err)
+	}
+	names, err := d.List(Suffix)
+	require.NoError(t, err)
+	assert.Equal(t, []string{d.Name(9, 3), empty}, names, "a corrupt snapshot must still be found")
+}
+
 // Whichever operation fails, Save must say so. Otherwise the member cuts its log.
 func TestSnapshotIsSavedOnlyIfEveryOperationSucceeds(t *testing.T) {
 	for failing := 1; ; failing++ {
