@@ -109,7 +109,7 @@ func (m *demoMember) kill() {
 // killCommand returns a line for the user's shell.
 func (m *demoMember) killCommand() string {
 	if runtime.GOOS == "windows" {
-		return fmt.Sprintf("taskkill /F /PID %d", m.process.Pid)
+		return fmt.Sprintf("taskkill -F -PID %d", m.process.Pid) // Git Bash takes /F for a path
 	}
 	return fmt.Sprintf("kill -9 %d", m.process.Pid)
 }
