@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"os"
 	"os/exec"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -121,6 +122,9 @@ func process(t *testing.T, args ...string) *exec.Cmd {
 
 func TestRunReportsResultsAfterSignal(t *testing.T) {
 	tier.Long(t)
+	if runtime.GOOS == "windows" {
+		t.Skip("Go cannot send these signals to a process on Windows")
+	}
 	for _, signal := range []os.Signal{os.Interrupt, syscall.SIGTERM} {
 		t.Run(signal.String(), func(t *testing.T) {
 			t.Parallel()

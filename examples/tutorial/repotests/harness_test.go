@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -22,6 +23,9 @@ const root = "../../.."
 // build compiles the tutorial of a source tree, under the name that it has in the guide.
 func build(t *testing.T, source string) (program string) {
 	program = filepath.Join(t.TempDir(), "service")
+	if runtime.GOOS == "windows" {
+		program += ".exe"
+	}
 	cmd := exec.Command("go", "build", "-trimpath", "-o", program, "./examples/tutorial")
 	cmd.Dir = source
 	output, err := cmd.CombinedOutput()
