@@ -1,4 +1,4 @@
-package raft_test
+package core
 
 import (
 	"log/slog"
@@ -269,4 +269,17 @@ func (d *deployment) requireDurable(state string, voters ...uint64) {
 		require.Equal(d.t, state+".", s.state, "member %d", s.cfg.ID)
 		require.Equal(d.t, voters, s.Status().Config.Voters, "member %d", s.cfg.ID)
 	}
+}
+
+// The function below is a copy from example_status_test.go. A test in internal/repotests keeps them equal.
+
+// responding returns the leader, and the members that have responded to it within maxSilence
+// ticks. It returns nil if s is not the status of a leader.
+func responding(s raft.Status, maxSilence uint64) (ids []uint64) {
+	for _, p := range s.Progress {
+		if p.ID == s.ID || p.Match > 0 && s.PeerSilence[p.ID] <= maxSilence {
+			ids = append(ids, p.ID)
+		}
+	}
+	return ids
 }
