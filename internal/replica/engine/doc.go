@@ -18,6 +18,9 @@
 //  6. The worker gives the task to the group's runner (host.Runner). On another goroutine, that calls Apply and
 //     finishes the call, so Do returns. Input.Applied later reports index 8.
 //
+// On a follower, Do forwards the command, and returns the result of the local Apply. Each proposal is bound to the
+// current term. docs/develop/durable-writes.md follows it inside package raft.
+//
 // If member 3 lacks older entries, which are only on the disk, the Output asks the host to read them (fetches.go).
 //
 // The table in mode.go says which of this a member may do while it is new, damaged or removed, for example.
