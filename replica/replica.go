@@ -170,6 +170,10 @@ func (m *Member[M, C, R]) ReadLocal(ctx context.Context, f func(M)) error {
 // again after each change of the state, until the callback returns true. Commands are applied in batches, so Wait
 // may miss a state that a later command has already undone. The callback has the same restrictions as that of
 // [Member.Read].
+//
+// Each change wakes every call of Wait on this member, and the next commands wait for the callbacks that are running.
+// So thousands of calls slow down all writes, even if no condition becomes true. Let them share one call:
+// https://github.com/raft/raft/blob/main/docs/program/calls.md#long-polls.
 func (m *Member[M, C, R]) Wait(ctx context.Context, until func(M) bool) error {
 	read := func(f func()) error { return m.Read(ctx, func(M) { f() }) }
 	return m.member.Wait(ctx, read, func() bool { return until(m.typed.Machine) })

@@ -87,7 +87,8 @@ func (s service) attempt(ctx context.Context, c Command) (uint64, error) {
 }
 
 // do applies a command. If an acquire is refused, do tries again whenever the lock is free, for the
-// given time. Waiting clients get the lock in no certain order.
+// given time. Waiting clients get the lock in no certain order. Each has its own Wait, so thousands of
+// them would slow down all writes. For that many, see docs/program/calls.md#long-polls.
 func (s service) do(ctx context.Context, c Command, wait time.Duration) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, wait+requestTime)
 	defer cancel()

@@ -36,6 +36,7 @@ var fixedNames = []string{
 	"docs/operate/network.md",
 	"docs/operate/restore-checklist.md",
 	"docs/operate/sql-archive.md",
+	"docs/program/calls.md#long-polls",
 	"docs/program/calls.md#positions",
 	"docs/program/changing.md",
 	"docs/program/commands.md",
