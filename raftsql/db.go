@@ -214,6 +214,9 @@ func (db *DB) Version() uint64 { return db.engine.Version() }
 // and calls it again after writes commit, until it returns true or an error. It may miss a short-lived state that a later
 // write has already replaced. Only writes trigger a new call, so a condition that depends on the clock is not rechecked
 // as time passes.
+//
+// Each commit runs the query of every call of Wait on this member. So let many long polls share one call, or one
+// [DB.Changes].
 func (db *DB) Wait(ctx context.Context, until func(*Tx) (bool, error)) error {
 	for {
 		seen, done := db.engine.Outline().Commits, false
