@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -28,6 +29,9 @@ func (s *session) remove(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	if err := checkRemovable(&a.Status, strings.TrimSpace(args[0])); err != nil && !s.force {
+		return refusef("%v. If its data is lost, use --force", err)
+	}
 	// Unlike restore, this needs no --yes in a script.
 	if !s.yes && cmdline.IsTerminal(s.In) && cmdline.IsTerminal(s.Err) {
 		s.Notef("Member %s will be removed permanently, and cannot rejoin with its current data.\n", nameOf(a, args[0]))
@@ -36,6 +40,15 @@ func (s *session) remove(ctx context.Context, args []string) error {
 		}
 	}
 	return s.changeAt(ctx, a, "remove", admin.Change{Member: args[0]})
+}
+
+// checkRemovable keeps a member that may have the last intact state. The leader checks only the majority.
+func checkRemovable(st *admin.Status, member string) error {
+	mayBeIntact := func(m admin.Member) bool { return isNamed(m, member) && m.Role != admin.RoleJoining && !isCorrupt(m) }
+	if st.Totals != nil || !slices.ContainsFunc(st.Members, mayBeIntact) {
+		return nil
+	}
+	return checkIntactOther(st, mayBeIntact)
 }
 
 // nameOf returns both the address and the id of a member, given one of them.

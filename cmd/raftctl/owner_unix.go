@@ -3,7 +3,9 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	osuser "os/user"
 	"path/filepath"
@@ -27,6 +29,29 @@ func checkOwner(dir string) error {
 		}
 	}
 	return nil
+}
+
+// recreateForOwner makes an empty directory like the renamed one, if root has renamed that of another user.
+// That user may lack the right to write the parent, as in /var/lib.
+func recreateForOwner(dir, renamed string) error {
+	if checkOwner(renamed) == nil {
+		return nil
+	}
+	was, err := os.Stat(renamed)
+	if err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o700); errors.Is(err, fs.ErrExist) {
+		return nil // a supervisor has started the member already
+	} else if err != nil {
+		return err
+	}
+	made, err := os.OpenFile(dir, os.O_RDONLY|syscall.O_NOFOLLOW, 0)
+	if err != nil {
+		return err
+	}
+	owner := was.Sys().(*syscall.Stat_t)
+	return errors.Join(made.Chown(int(owner.Uid), int(owner.Gid)), made.Chmod(was.Mode()), made.Close())
 }
 
 // asOwner says how to run raftctl as the owner of dir. With systemd's DynamicUser, or the volume of a container,

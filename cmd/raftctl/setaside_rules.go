@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/raft/raft/internal/replica/host"
@@ -10,8 +11,10 @@ import (
 // dataDir is what set-aside knows about a data directory.
 type dataDir struct {
 	path string
-	// empty: the directory is missing, or has no entries.
+	// empty: the directory is missing, or holds no data.
 	empty bool
+	// isLink: the path is a symbolic link to the directory.
+	isLink bool
 	// inUse: a process holds the directory, so its log was not read.
 	inUse bool
 	host.Owner
@@ -37,13 +40,20 @@ const (
 
 // decideAside decides about a directory, given a status that was requested after the directory was locked.
 func decideAside(d dataDir, st *admin.Status, r asideRequest) (asideAction, error) {
-	if err := checkOneCluster(st); err != nil {
+	if err := checkOneCluster(st); err != nil && st.Split != "" {
+		return 0, fmt.Errorf("%w\n%s", err, locateOtherCluster(d, st))
+	} else if err != nil {
 		return 0, err
 	}
 	isOwner := func(m admin.Member) bool { return uint64(m.ID) == d.ID }
+	// A removed member can never start again, although its directory names the cluster.
+	isRemoved := d.Cluster == st.Cluster && d.ID != 0 && !slices.ContainsFunc(st.Members, isOwner)
 	switch {
-	case r.former && belongsTo(d, st):
+	case r.former && belongsTo(d, st) && !isRemoved:
 		return leaveMember, nil
+	case d.isLink && !d.empty:
+		return 0, refusef("%s is a symbolic link, and without it the new member would use another disk: "+
+			"pass the directory that it points to, and create that again afterwards", d.path)
 	case d.inUse && r.former:
 		return 0, refusef("%s is in use by a process that is not a member of cluster %s. It may belong to another working cluster: "+
 			"see %s#two-clusters before you stop it", d.path, st.Cluster, disasters)
@@ -52,7 +62,8 @@ func decideAside(d dataDir, st *admin.Status, r asideRequest) (asideAction, erro
 	case d.OfHost:
 		return 0, refusef(`%s belongs to a multi-group Host, whose groups this command cannot check: use "raftctl members replace"`, d.path)
 	}
-	if !r.former && !d.empty {
+	isOwn := !d.empty && (!r.former || isRemoved)
+	if isOwn {
 		if err := checkOwnDirectory(d, st, r); err != nil {
 			return 0, err
 		}
@@ -60,10 +71,21 @@ func decideAside(d dataDir, st *admin.Status, r asideRequest) (asideAction, erro
 	if err := checkMajorityWithout(st, isOwner); err != nil {
 		return 0, err
 	}
+	if err := checkIntactOther(st, isOwner); err != nil && isOwn {
+		return 0, err
+	}
 	if d.empty {
 		return leaveEmpty, nil
 	}
 	return rename, nil
+}
+
+// locateOtherCluster helps to find servers. After a recovery, a cluster knows its former members only by their ids.
+func locateOtherCluster(d dataDir, st *admin.Status) string {
+	if d.inUse && d.ID != 0 && !belongsTo(d, st) {
+		return fmt.Sprintf("Member %d of the other cluster runs on this server, in %s.", d.ID, d.path)
+	}
+	return `To find the servers of those ids, run "raftctl inspect" on the copy of a directory from before the recovery.`
 }
 
 // belongsTo reports whether a directory is known to belong to the cluster.
@@ -74,6 +96,11 @@ func belongsTo(d dataDir, st *admin.Status) bool {
 	// Both sides of a recovery list the recovered member. While it runs, it responds only to its own side.
 	return slices.ContainsFunc(st.Members, func(m admin.Member) bool { return uint64(m.ID) == d.ID && (responds(m) || !d.inUse) })
 }
+
+// twoHistories is a refusal that --wait must not retry. Its evidence may vanish as the leader's log grows, but its cause stays.
+type twoHistories struct{ error }
+
+func (e twoHistories) Unwrap() error { return e.error }
 
 // checkOwnDirectory returns nil if the right cluster was asked, and the directory is not known to hold another history.
 func checkOwnDirectory(d dataDir, st *admin.Status, r asideRequest) error {
@@ -92,10 +119,11 @@ func checkOwnDirectory(d dataDir, st *admin.Status, r asideRequest) error {
 	case r.rejectHistory:
 		return nil
 	case d.TwoHistories:
-		return criticalf("the member in %s has found that two histories exist. %s", d.path, choose)
+		return twoHistories{criticalf("the member in %s has found that two histories exist. %s", d.path, choose)}
 	case d.Committed > leader.Log.LastIndex:
-		return criticalf("two histories exist: %s has committed index %d, but the leader's log ends at index %d. %s",
-			d.path, d.Committed, leader.Log.LastIndex, choose)
+		return twoHistories{criticalf("two histories exist: %s has committed index %d, but the leader's log ends at index %d. "+
+			"Do not repeat this command: once that log has grown, it cannot tell any more. %s",
+			d.path, d.Committed, leader.Log.LastIndex, choose)}
 	}
 	return nil
 }

@@ -1,19 +1,24 @@
 package main
 
 import (
+	"cmp"
+	"encoding/json"
 	"fmt"
+	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/cli"
+	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/replica/admin"
 )
 
-// statusOf describes the cluster "A". It has a word for each member, from id 1 on: a role, a state, or "gone" for a
-// voter that has just stopped, and is not silent yet.
+// statusOf describes the cluster "A". It has a word for each member, from id 1 on: a role, a state, a kind of
+// corruption, or "gone" for a voter that has just stopped, and is not silent yet.
 func statusOf(members string, changes ...func(*admin.Status)) *admin.Status {
 	st := &admin.Status{Cluster: "A"}
 	for i, word := range strings.Fields(members) {
@@ -23,6 +28,10 @@ func statusOf(members string, changes ...func(*admin.Status)) *admin.Status {
 			m.Role, st.Leader = admin.RoleLeader, m.ID
 		case "joining", "non-voter":
 			m.Role = admin.Role(word)
+		case "flawed":
+			m.Warnings = []string{string(phrase.Flawed) + " is corrupt"}
+		case "damaged":
+			m.State, m.Problem = admin.StateUnfit, string(phrase.Damaged)
 		case "gone":
 			m.Log = nil
 		case "silent":
@@ -43,6 +52,8 @@ func statusOf(members string, changes ...func(*admin.Status)) *admin.Status {
 }
 
 func split(st *admin.Status) { st.Split = "two clusters exist" }
+
+func flawedLeader(st *admin.Status) { leaderOf(st).Warnings = []string{string(phrase.Flawed)} }
 
 func requireRefusal(t *testing.T, err error, status int, says string) {
 	t.Helper()
@@ -78,6 +89,8 @@ func TestSetAsideDecisions(t *testing.T) {
 		unlisted    = change(func(f *facts) { f.ID = 9 })
 		ofClusterB  = change(func(f *facts) { f.Cluster = "B" })
 		contradicts = change(func(f *facts) { f.TwoHistories = true })
+		link        = change(func(f *facts) { f.isLink = true })
+		allFlawed   = members("leader silent flawed", flawedLeader)
 		recovered   = all(members("leader"), ofClusterB, former)
 	)
 	committed := func(index uint64) change { return func(f *facts) { f.Committed = index } }
@@ -100,6 +113,11 @@ func TestSetAsideDecisions(t *testing.T) {
 		{"the others do not vote", members("leader silent joining non-voter"), 4, "Add a voter", members("leader non-voter"), rename},
 		{"a joint configuration lacks a majority", members("leader silent up", func(st *admin.Status) { st.Spare = -1 }), 4, "Wait", usual, rename},
 		{"a copy responds in its name", members("leader up silent"), 4, "cannot do without", members("leader up up"), rename},
+		{"all others are corrupt", allFlawed, 4, "h3:7100 has a corrupt state", members("leader silent flawed"), rename},
+		{"only a directory with data is a copy", all(allFlawed, anonymous), 4, "intact state", all(allFlawed, empty), leaveEmpty},
+		{"a former directory can repair no member", all(allFlawed, contradicts, reject), 4, "intact state", all(allFlawed, former, ofClusterB), rename},
+		{"a link to data", link, 4, "symbolic link", all(empty, link), leaveEmpty},
+		{"a link to former data", all(recovered, link), 4, "symbolic link", all(former, link), leaveMember},
 		{"an empty directory without a leader", all(empty, members("up silent silent")), 5, "no leader", empty, leaveEmpty},
 
 		{"the URLs of another cluster", ofClusterB, 4, "belongs to cluster B", unlisted, rename},
@@ -113,7 +131,10 @@ func TestSetAsideDecisions(t *testing.T) {
 		{"the status of one group", members("leader silent up", func(st *admin.Status) { st.Group = new(admin.ID(0)) }), 4, "multi-group", usual, rename},
 
 		{"two clusters", all(recovered, members("leader", split)), 5, "#two-clusters", recovered, rename},
-		{"two clusters, and a new server", all(recovered, empty, members("leader", split)), 5, "#two-clusters", all(recovered, empty), leaveEmpty},
+		{"two clusters, and the server of the other", all(recovered, inUse, members("leader", split)), 5, "Member 2 of the other cluster runs on this server", recovered, rename},
+		{"a removed member with another history", all(former, unlisted, committed(101)), 5, "two histories", all(former, unlisted), rename},
+		{"a corrupt identity shows no removal", all(former, unlisted, contradicts), 5, "two histories", all(former, func(f *facts) { f.ID = 0 }), leaveMember},
+		{"two clusters, and a new server", all(recovered, empty, members("leader", split)), 5, "raftctl inspect", all(recovered, empty), leaveEmpty},
 		{"a former member runs unnoticed", all(recovered, inUse), 4, "another working cluster", all(former, inUse, members("leader up")), leaveMember},
 		{"the recovered member runs unnoticed", all(former, inUse), 4, "another working cluster", all(former, ofClusterB), rename},
 		{"the survivor has not been recovered", all(former, members("up silent silent")), 5, "no leader", former, leaveMember},
@@ -150,6 +171,7 @@ func TestReplaceableDecisions(t *testing.T) {
 	}{
 		{"a running member", "h2:7100", statusOf("leader up silent"), 4, "cannot do without", statusOf("leader up up")},
 		{"a dead member", "2", statusOf("leader silent unfit"), 4, "cannot do without", statusOf("leader silent up")},
+		{"the only intact member", "2", statusOf("leader up flawed", flawedLeader), 4, "intact state", statusOf("leader up flawed non-voter", flawedLeader)},
 		{"the leader", "h1:7100", statusOf("leader up"), 4, "Add a voter", statusOf("leader up up")},
 		{"no leader", "h2:7100", statusOf("up up up"), 5, "no leader", statusOf("up up leader")},
 		{"two clusters", "h2:7100", statusOf("leader up up", split), 5, "two clusters", statusOf("leader up up")},
@@ -162,4 +184,60 @@ func TestReplaceableDecisions(t *testing.T) {
 		})
 	}
 	requireRefusal(t, checkReplaceable(statusOf("leader up up"), "h2:7000"), 4, "no member with the address")
+}
+
+func TestRemovalKeepsTheLastIntactState(t *testing.T) {
+	for members, removes := range map[string]bool{
+		"flawed silent flawed":         false,
+		"flawed silent damaged":        false,
+		"diverged up diverged":         false,
+		"flawed silent flawed joining": false,
+		"flawed silent flawed gone":    false,
+		"flawed silent up":             true,
+		"flawed flawed flawed":         true,
+		"flawed joining flawed":        true,
+		"unfit silent unfit":           true, // as with full disks, for which a change may be the cure
+	} {
+		var removed atomic.Bool
+		url := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			removed.Store(r.Method == http.MethodPost)
+			_ = json.NewEncoder(w).Encode(statusOf(members, func(st *admin.Status) { st.Level = admin.Warning }))
+		}))
+		if removes {
+			user{t: t}.expect(0, "members remove 2 --url "+url)
+		} else {
+			user{t: t}.expect(cli.ExitWarning, "members remove 2 --url "+url, "intact state", "--force")
+			require.False(t, removed.Load(), members)
+			user{t: t}.expect(0, "members remove 2 --force --url "+url)
+		}
+		require.True(t, removed.Load(), members)
+	}
+}
+
+func TestReplacementWithoutAURLNeedsASpareVoter(t *testing.T) {
+	for _, tt := range []struct {
+		members       string
+		spare, status int
+	}{
+		{"leader up up", 0, cli.ExitWarning},
+		{"leader impaired up", 0, cli.ExitWarning},
+		{"leader up up", 1, 0},
+		{"leader unfit up", 0, 0},
+		{"leader gone up", 0, 0},
+		{"leader non-voter", 0, 0},
+	} {
+		url := serveStatuses(t, statusOf(tt.members, func(st *admin.Status) { st.Spare = tt.spare }))
+		user{t: t}.expect(tt.status, "ok-to-replace 2 --url "+url)
+		user{t: t}.expect(tt.status, "ok-to-replace 2 --wait 1ms --url "+url)
+	}
+}
+
+// serveStatuses responds as member 1, with one status after the other. It repeats the last one.
+func serveStatuses(t *testing.T, all ...*admin.Status) string {
+	var asked atomic.Int32
+	return serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		st := *all[min(int(asked.Add(1)), len(all))-1]
+		st.Asked, st.Level = 1, cmp.Or(st.Level, admin.OK)
+		_ = json.NewEncoder(w).Encode(st)
+	}))
 }

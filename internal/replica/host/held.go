@@ -7,8 +7,8 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/phrase"
@@ -23,13 +23,17 @@ import (
 // LockPath returns the file that a running member locks.
 func LockPath(dir string) string { return filepath.Join(dir, "log", "LOCK") }
 
-// HasRunIn reports whether a directory has a file that only a member writes.
+// memberFile matches the names that no application would choose, unlike replica.yaml or identity.json.
+var memberFile = regexp.MustCompile(`^(identity\.json\.tmp|replica\.(witness|compared|(comparing|damaged|flawed|mending)-\d+|dropped-\d+-\d+\.jsonl))$`)
+
+// HasRunIn reports whether a directory has a file that only a member writes, or an identity file that cannot be read.
 func HasRunIn(dir string, entries []fs.DirEntry) bool {
-	isOfMember := func(e fs.DirEntry) bool {
-		return strings.HasPrefix(e.Name(), filepath.Base(identityPath(dir))) || strings.HasPrefix(e.Name(), "replica.")
+	isOfMember := func(e fs.DirEntry) bool { return memberFile.MatchString(e.Name()) }
+	if _, err := os.Stat(LockPath(dir)); err == nil || slices.ContainsFunc(entries, isOfMember) {
+		return true
 	}
-	_, err := os.Stat(LockPath(dir))
-	return err == nil || slices.ContainsFunc(entries, isOfMember)
+	owner, err := ReadOwner(dir)
+	return err != nil || owner.ID != 0
 }
 
 // Hold keeps members from starting in a directory, until release is called. The error matches raftlog.ErrLocked if
