@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/cli"
+	"github.com/raft/raft/internal/cmdline"
 	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/remote"
 	"github.com/raft/raft/replica/admin"
@@ -18,6 +19,8 @@ import (
 
 // shownGroups is how many groups of a Host status lists without --all.
 const shownGroups = 20
+
+const stillJoining = "a member is still joining, and does not vote yet"
 
 func (s *session) status(ctx context.Context, _ []string) error {
 	a, err := s.await(ctx)
@@ -38,7 +41,7 @@ func (s *session) status(ctx context.Context, _ []string) error {
 	case settled(a):
 		return nil
 	case a.Level == admin.OK:
-		return &cli.Exit{Status: cli.ExitWarning, Text: "a member is still joining, and does not vote yet"}
+		return &cli.Exit{Status: cli.ExitWarning, Text: stillJoining}
 	case a.Level == admin.Warning:
 		return &cli.Exit{Status: cli.ExitWarning}
 	}
@@ -57,14 +60,33 @@ func (s *session) await(ctx context.Context) (*remote.Answer, error) {
 		return nil, err
 	}
 	var a *remote.Answer
+	var shown string
 	s.repeat(ctx, func() bool {
 		a, err = remote.Choose(ctx, all, s.Timeout)
 		if err == nil && a.Totals != nil {
 			err = s.addGroups(ctx, a)
 		}
-		return err == nil && settled(a)
+		why := whyUnsettled(a, err)
+		if why != "" && why != shown && s.wait > 0 && cmdline.IsTerminal(s.Err) {
+			s.Notef("Waiting: %s\n", why)
+			shown = why
+		}
+		return why == ""
 	})
 	return a, err
+}
+
+// whyUnsettled returns what await waits for, or "".
+func whyUnsettled(a *remote.Answer, err error) string {
+	switch {
+	case err != nil:
+		return err.Error()
+	case settled(a):
+		return ""
+	case a.Level == admin.OK:
+		return stillJoining
+	}
+	return fmt.Sprintf("%s: %s", a.Level, a.Summary)
 }
 
 // repeat calls try until it succeeds, or --wait has passed.
