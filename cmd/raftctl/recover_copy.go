@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"time"
 
 	"github.com/raft/raft/internal/replica/host"
@@ -25,6 +26,9 @@ func (s *session) copyBeforeRecovery(ctx context.Context, dir string) error {
 		return err
 	}
 	defer release()
+	if err := s.removePartialCopies(dir); err != nil {
+		return err
+	}
 	target := unusedName(dir + ".before-recovery-" + timestamp(time.Now()))
 	partial, err := os.MkdirTemp(filepath.Dir(target), filepath.Base(target)+".*.partial")
 	if err != nil {
@@ -44,6 +48,18 @@ func (s *session) copyBeforeRecovery(ctx context.Context, dir string) error {
 	}
 	s.Printf("%s was copied to %s.\n", dir, target)
 	return nil
+}
+
+// removePartialCopies frees the space that killed runs have left. The caller holds dir, so no other run is copying it.
+func (s *session) removePartialCopies(dir string) error {
+	partial := regexp.MustCompile(`^` + regexp.QuoteMeta(filepath.Base(dir)) + `\.before-recovery-\d{8}T\d{6}Z(-\d+)?\.\d+\.partial$`)
+	entries, err := os.ReadDir(filepath.Dir(dir))
+	for _, e := range entries {
+		if path := filepath.Join(filepath.Dir(dir), e.Name()); partial.MatchString(e.Name()) && os.RemoveAll(path) == nil {
+			s.Printf("%s was left over from an interrupted copy, and was deleted.\n", path)
+		}
+	}
+	return err
 }
 
 // copier makes durable copies. It follows symbolic links, or the copy would share its log with the original.
@@ -67,7 +83,7 @@ func (c copier) copyEntries(from, to string) error {
 }
 
 func (c copier) copy(from, to string) error {
-	if from == c.skip {
+	if from == c.skip || filepath.Base(from) == lostAndFound {
 		return nil
 	}
 	info, err := os.Stat(from)
