@@ -61,7 +61,7 @@ hosts() { sed -i "s/^HOSTS=.*/HOSTS='$*'/" cluster.sh; }
 # hourly runs the service of the timer.
 hourly() { (unset RAFTCTL_URL RAFTCTL_CA RAFTCTL_TOKEN_FILE; eval "$(sed -n 's/^ExecStart=//p' backup.service)"); }
 # refused pastes a block of the guide, with short waits, and checks that it fails.
-refused() { if (export IMPATIENT=1; break() { exit 1; }; . "$BUILT/blocks/$1"); then false; fi; }
+refused() { if (export IMPATIENT=1; . "$BUILT/blocks/$1"); then false; fi; }
 voters() { raftctl status --wait 1m; [ "$(raftctl members | grep -cE ' (leader|follower) +up ')" = "$1" ]; }
 `
 
@@ -72,7 +72,8 @@ const (
 	replaceBlock = "host=10.0.0.2\nset_aside"
 	rejectBlock  = "host=10.0.0.2\nraftctl ok-to-replace"
 	recoverBlock = "survivor=10.0.0.1\n. "
-	rejoinBlock  = "survivor=10.0.0.1\nfor"
+	rejoinBlock  = "survivor=10.0.0.1\nfailed="
+	upgradeBlock = "(for host in $HOSTS"
 )
 
 // guideSteps has, for each block of the guide, how it begins, and what happens or must hold after it.
@@ -93,15 +94,17 @@ var guideSteps = []struct{ begins, then string }{
 		lose 10.0.0.3; cp "$MACHINES/10.0.0.2/pid" before; refused ` + quote(replaceBlock) + `; cmp before "$MACHINES/10.0.0.2/pid"
 		visits 10.0.0.2 0 5; hosts 10.0.0.1 10.0.0.2 10.0.0.4`},
 	{"old=", `voters 3; visits 10.0.0.4 1 6; cat "$MACHINES"/*/pid >before`},
-	{"for host in $HOSTS", `voters 3; visits 10.0.0.1 1 7; cat "$MACHINES"/*/pid >pids; [ "$(sort -u before pids | wc -l)" = 6 ]`},
+	{upgradeBlock, `voters 3; visits 10.0.0.1 1 7; cat "$MACHINES"/*/pid >pids; [ "$(sort -u before pids | wc -l)" = 6 ]`},
 	{"spread()", `cmp certs/members/tls.crt "$MACHINES/10.0.0.4/counters/tls/tls.crt"; cp certs/ca.crt former.crt`},
 	{"raftctl certs rotate", "raftctl status --ca former.crt --wait 1m"},
 	{"raftctl certs renew", `cat "$MACHINES"/*/pid | cmp - pids
 		if raftctl status --ca former.crt; then false; fi
 		deploy 10.0.0.2; await 10.0.0.2
-		visits 10.0.0.1 1 8; die 10.0.0.2; lose 10.0.0.4
+		visits 10.0.0.1 1 8; die 10.0.0.2; lose 10.0.0.4; refused survivors=
 		refused ` + quote(rejoinBlock) + `; [ ! -e "$MACHINES/10.0.0.4/pid" ]
-		refused ` + quote(recoverBlock) + `; unit 10.0.0.1 stop`},
+		refused ` + quote(recoverBlock) + `; unit 10.0.0.1 stop; boot 10.0.0.2; unit 10.0.0.2 stop`},
+	{"survivors=", `raftctl inspect $logs/* | grep best; die 10.0.0.2
+		scp $logs/* 10.0.0.1:counters; remote 10.0.0.1 inspect data 10.0.0.1.json 10.0.0.2.json | grep best`},
 	{recoverBlock, `cp -a hourly lost; refused ` + quote(rejoinBlock) + `
 		until raftctl members | grep "^10.0.0.4:$PORT .* follower  *up "; do sleep 0.1; done
 		visits 10.0.0.4 1 9; cp "$MACHINES/10.0.0.4/pid" before; boot 10.0.0.2; unit 10.0.0.2 stop`},
@@ -206,6 +209,16 @@ func TestGuideForTwoClusters(t *testing.T) {
 		if IMPATIENT=1 set_aside 10.0.0.1; then false; fi; [ ! -e "$MACHINES/10.0.0.1/pid" ]
 		raftctl members remove 10.0.0.1:$PORT
 		` + block(rejoinBlock, "10.0.0.1", "10.0.0.2") + "voters 5; visits 10.0.0.1 0 3; visits 10.0.0.4 0 3; visits 10.0.0.5 0 3")
+}
+
+// The operator overlooks that HOSTS must include the survivor. Three empty servers that list only each other would bootstrap.
+func TestGuideRejoinsServersThatLackTheSurvivor(t *testing.T) {
+	tier.Long(t)
+	block := func(begins string) string { return pasted(guideBlock(t, begins)) }
+	guideSite(t, "../..").run(`cp "$BUILT/blocks/HOSTS=" cluster.sh; . ./cluster.sh
+		` + block("go install") + `visits 10.0.0.1 40 42; die 10.0.0.2; die 10.0.0.3; unit 10.0.0.1 stop
+		hosts 10.0.0.4 10.0.0.5 10.0.0.6
+		` + block(recoverBlock) + block(rejoinBlock) + "visits 10.0.0.4 0 42")
 }
 
 // site stands in for the operator's computer and the servers of the guide.
