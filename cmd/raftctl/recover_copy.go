@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"time"
 
+	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/raftlog"
 )
@@ -38,7 +39,7 @@ func (s *session) copyBeforeRecovery(ctx context.Context, dir string) error {
 	err = copier{ctx: ctx, progress: p, skip: host.LockPath(dir)}.copyEntries(dir, partial)
 	p.End()
 	if err == nil {
-		err = os.Rename(partial, target)
+		err = oserr.RetryInUse(func() error { return os.Rename(partial, target) })
 	}
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(partial))
