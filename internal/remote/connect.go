@@ -37,10 +37,14 @@ func (f *Flags) Endpoints() (all []*Endpoint, _ error) {
 	if len(f.Groups) > 1 {
 		return nil, cli.Usagef("this command accepts only one group in --group")
 	}
+	dial := f.Dial
+	if dial == nil {
+		dial = (&net.Dialer{}).DialContext
+	}
 	client := &http.Client{
 		Transport: &http.Transport{
 			Proxy:             http.ProxyFromEnvironment,
-			DialContext:       (&net.Dialer{}).DialContext,
+			DialContext:       dial,
 			TLSClientConfig:   config,
 			DisableKeepAlives: true,
 		},

@@ -23,6 +23,7 @@ type Endpoint struct {
 	Client  *http.Client
 	token   string
 	program string
+	watch   *watch // only in the result of Flags.Watch
 }
 
 // Send returns the body of a successful answer. With a body, the request is a POST.
@@ -42,12 +43,18 @@ func (e *Endpoint) Send(ctx context.Context, route string, parameters url.Values
 	if e.token != "" {
 		request.Header.Set("Authorization", "Bearer "+e.token)
 	}
+	if e.watch != nil && body != nil && request.Body != http.NoBody {
+		request.Body = watchedBody{ReadCloser: request.Body, watch: e.watch}
+	}
 	response, err := e.Client.Do(request)
 	if err != nil && method == http.MethodGet && e.wentToRaftPort(request, err) { // a POST goes only to a URL that has given a status
 		return nil, errRaftPort
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w%s", errors.Unwrap(err), remedy(err)) // without the URL, which callers add
+	}
+	if e.watch != nil {
+		response.Body = watchedBody{ReadCloser: response.Body, watch: e.watch, isResponse: true}
 	}
 	if response.StatusCode == http.StatusOK {
 		return e.bodyOf(ctx, response), nil

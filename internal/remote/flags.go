@@ -2,8 +2,10 @@
 package remote
 
 import (
+	"context"
 	"errors"
 	"flag"
+	"net"
 	"strconv"
 	"time"
 
@@ -18,6 +20,7 @@ const FlagNames = " group url url-file token token-file ca cert key insecure-tok
 type Flags struct {
 	Groups  []uint64
 	Timeout time.Duration
+	Dial    func(ctx context.Context, network, address string) (net.Conn, error) // set only by tests
 
 	urls                                     []string
 	urlFile, token, tokenFile, ca, cert, key string
@@ -45,7 +48,7 @@ func (f *Flags) Define(set *flag.FlagSet, getenv func(string) string) {
 	set.StringVar(&f.key, "key", "", "a `FILE` with the private key of the client certificate")
 	set.BoolVar(&f.insecureToken, "insecure-token", false, "allow sending the token to remote servers over plain http")
 	set.Func("group", "the `NUMBER` of the Raft group, on a multi-group Host", f.addGroups)
-	set.Func("timeout", "give up after this `TIME`; no default limit for backups and restores", cli.Duration(&f.Timeout))
+	set.Func("timeout", "give up after this `TIME`; by default, long calls go on while the member works", cli.Duration(&f.Timeout))
 }
 
 // HasURLFlag reports whether the command line names a URL.

@@ -20,9 +20,11 @@ const keepAlive = 2 * time.Second
 func (f *Flags) Post(ctx context.Context, a *Answer, route string, more url.Values, body io.Reader, result any) error {
 	ctx, cancel, parameters := f.Limit(ctx)
 	defer cancel()
+	ctx, e, stop := f.Watch(ctx, a.Endpoint, nil)
+	defer stop()
 	maps.Copy(parameters, more)
 	parameters.Set("keepalive", keepAlive.String())
-	err := a.Call(ctx, route, parameters, body, result)
+	err := e.Call(ctx, route, parameters, body, result)
 	if errors.Is(err, errTooLarge) {
 		return fmt.Errorf("%s: %w", a.URL, err)
 	}
