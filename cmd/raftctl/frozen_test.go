@@ -160,6 +160,9 @@ func TestBackupFromSilentMembers(t *testing.T) {
 		{"all are slow", "b", "10m 100, 10m 100, 10m 100", "123", 14, ""},
 		{"only the slow one delivers", "b", "10m 100, fail, freeze hang", "1231", 14, ""},
 		{"slow halfway through a stream", "-", "50 59m 50, 100", "1", 59, ""},
+		{"a stream fails early", "-", "1 fail, 100", "12", 0, ""},
+		{"a stream hangs early", "-", "1 hang, 100", "12", 2, ""},
+		{"a stream fails halfway", "-", "50 fail, 100", "1", 0, "truncated"},
 		{"slow within --timeout", "b --timeout 3h", "freeze 2h 100, 100", "1", 120, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/access"
+	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
 )
@@ -86,6 +87,34 @@ func TestFailedBackupNamesItsCause(t *testing.T) {
 				require.EqualValues(t, bytes, n)
 			}
 		})
+	}
+}
+
+// framed is a source whose bytes are the state in a real backup.
+type framed struct{ source }
+
+func (f framed) Backup(ctx context.Context, w io.Writer) error {
+	return snapshot.WriteBackup(w, snapshot.Backup{}, func(w io.Writer) error { return f.source.Backup(ctx, w) })
+}
+
+// After the status 200, a client that streams the backup cannot ask another member.
+func TestBackupThatFailsBeforeItsStateIsRefused(t *testing.T) {
+	for bytes, isRefused := range map[int]bool{0: true, 1000: true, 100_000: false} {
+		for _, failure := range []error{errBlock, nil} {
+			options := admin.Options{Token: "0123456789abcdef", Logger: slog.New(slog.DiscardHandler)}
+			e := endpointOf(t, admin.Handler(framed{source{bytes: bytes, err: failure}}, options), false, false)
+			body, err := e.Send(t.Context(), "backup", nil, nil)
+			require.Equal(t, isRefused && failure != nil, err != nil, "%d bytes: %v", bytes, err)
+			if err == nil {
+				_, err = snapshot.ReadBackup(io.Discard, body)
+				require.NoError(t, body.Close())
+			}
+			if failure == nil {
+				require.NoError(t, err)
+			} else {
+				require.ErrorContains(t, err, failure.Error())
+			}
+		}
 	}
 }
 

@@ -15,6 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
@@ -162,4 +164,22 @@ func TestBackupWithoutLeaderNamesThatCause(t *testing.T) {
 			require.NotContains(t, e.Message, context.Canceled.Error())
 		})
 	}
+}
+
+// lateState is a member that takes a minute between the header of a backup and its state.
+type lateState struct{ replica.AnyMember }
+
+func (lateState) Status() replica.Status { return replica.Status{} }
+
+func (lateState) Backup(ctx context.Context, w io.Writer) error {
+	return snapshot.WriteBackup(w, snapshot.Backup{}, func(io.Writer) error { return notify.Sleep(ctx, time.Minute) })
+}
+
+func TestBackupNeedsNoLeaderOnceItsStateIsTaken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		response := client{t, admin.Handler(lateState{}, withToken)}.send(http.MethodGet, "backup", "")
+		require.Equal(t, http.StatusOK, response.Code)
+		_, err := snapshot.ReadBackup(io.Discard, response.Body)
+		require.NoError(t, err)
+	})
 }

@@ -40,8 +40,8 @@
 // replacing a host. The others take as long as the size of the state requires. But they give up after 10 seconds
 // without a leader, and a transfer after 5 minutes without progress. The server's ReadTimeout and WriteTimeout do
 // not apply, provided that any wrapper of the ResponseWriter has the method Unwrap. If a backup fails after its
-// first byte, the connection is aborted, and the cause is logged. raftctl and the status page then ask for the cause,
-// and show it.
+// response has begun, the connection is aborted, and the cause is logged. raftctl and the status page then ask for the
+// cause, and show it.
 //
 // A proxy may time out a request that sends nothing for a long time. With the parameter keepalive=5s, a POST sends
 // a newline at that interval once its body is read. The status is then 200 even if the call fails, so check whether

@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"bufio"
+	"bytes"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -38,6 +39,11 @@ func WriteBackup(w io.Writer, b Backup, write func(io.Writer) error) error {
 	}
 	s.isolateLastByte()
 	return s.finish()
+}
+
+// LacksState reports whether these bytes begin a backup, and hold no more than its header.
+func LacksState(first []byte) bool {
+	return len(first) <= largeSector && bytes.HasPrefix(first, []byte(backupMagic))
 }
 
 // ErrBackupDamaged says that a backup cannot be used.
