@@ -22,6 +22,8 @@ import (
 	"github.com/raft/raft/internal/cli"
 	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/snapshot"
+	"github.com/raft/raft/rafttest"
+	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
 )
 
@@ -103,13 +105,23 @@ func (m *scripted) follow(ctx context.Context, w http.ResponseWriter) {
 
 // runScripted runs a command against members with these scripts, and returns its status, its notes, and who was called.
 func runScripted(t *testing.T, line string, out io.Writer, response []byte, scripts []string) (status int, notes, called string) {
-	var urls []string
+	var members []http.Handler
 	var order calls
-	listeners := map[string]pipes{}
 	for i, script := range scripts {
+		members = append(members, &scripted{id: admin.ID(i + 1), script: script, response: response, calls: &order})
+	}
+	status, notes = runInMemory(t, line, out, members...)
+	return status, notes, order.ids
+}
+
+// runInMemory runs a command against these handlers, in virtual time.
+func runInMemory(t *testing.T, line string, out io.Writer, members ...http.Handler) (status int, notes string) {
+	var urls []string
+	listeners := map[string]pipes{}
+	for i, member := range members {
 		address := fmt.Sprint("localhost:", i+1)
 		listeners[address], urls = make(pipes), append(urls, address+"/raft/")
-		server := &http.Server{Handler: &scripted{id: admin.ID(i + 1), script: script, response: response, calls: &order}}
+		server := &http.Server{Handler: member}
 		go server.Serve(listeners[address])
 		defer server.Close()
 	}
@@ -124,7 +136,7 @@ func runScripted(t *testing.T, line string, out io.Writer, response []byte, scri
 	defer cancel()
 	status = s.run(ctx, strings.Fields(line+" --url "+strings.Join(urls, ",")))
 	synctest.Wait()
-	return status, said.String(), order.ids
+	return status, said.String()
 }
 
 func someBackup(t *testing.T) []byte {
@@ -186,6 +198,39 @@ func TestBackupFromSilentMembers(t *testing.T) {
 					require.True(t, bytes.Equal(backup, must(os.ReadFile("b"))))
 				}
 			})
+		})
+	}
+}
+
+// slowSum takes five minutes to copy its state.
+type slowSum struct{ sum }
+
+func (s *slowSum) Snapshot() (func(io.Writer) error, error) {
+	time.Sleep(5 * time.Minute)
+	return s.sum.Snapshot()
+}
+
+// A real member must give its status meanwhile, or it would count as frozen.
+func TestBackupWaitsForSlowSnapshots(t *testing.T) {
+	for _, members := range []string{"slow", "slow slow slow", "slow failing"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := rafttest.NewCluster(t, 3, func(string) *slowSum { return &slowSum{} }, func(cfg *replica.Config) {
+				cfg.Tick, cfg.Logger = time.Second, quiet
+			})
+			must(c.Member(1).Do(t.Context(), 7))
+			var handlers []http.Handler
+			for i, kind := range strings.Fields(members) {
+				var m replica.AnyMember = c.Member(uint64(i + 1))
+				if kind == "failing" {
+					m = failingBackups{AnyMember: m}
+				}
+				handlers = append(handlers, admin.Handler(m, admin.Options{Token: token, Logger: quiet}))
+			}
+			time.AfterFunc(time.Minute, func() { _, _ = c.Member(3).Do(t.Context(), 0) }) // member 1 falls behind
+			var out strings.Builder
+			status, notes := runInMemory(t, "backup - --token "+token, &out, handlers...)
+			require.Zero(t, status, "%s: %s", members, notes)
+			require.Contains(t, out.String(), `{"N":7}`)
 		})
 	}
 }
