@@ -118,6 +118,77 @@ func TestKeepDeletesNothingWithoutAGoodBackup(t *testing.T) {
 	u.expect(cli.ExitUsage, "backup --keep 1 "+kept()[0], "not a directory")
 }
 
+// memberIn returns the URL of a member in this state, which sends this backup.
+func memberIn(t *testing.T, id admin.ID, state admin.State, backup []byte) string {
+	return serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "status") {
+			members := []admin.Member{{ID: id, State: state}}
+			_ = json.NewEncoder(w).Encode(admin.Status{Level: admin.OK, Cluster: someCluster, Asked: id, Leader: 1, Members: members})
+		} else {
+			_, _ = w.Write(backup)
+		}
+	}))
+}
+
+// Restarting a cluster clears the status diverged.
+func TestKeepDoesNotCountDivergedBackups(t *testing.T) {
+	t.Chdir(t.TempDir())
+	u, line := user{t: t}, "backup --keep 2 hourly --url "
+	up, diverged := memberIn(t, 1, admin.StateUp, someBackup(t)), memberIn(t, 1, admin.StateDiverged, someBackup(t))
+	for range 2 {
+		u.expect(0, line+up)
+	}
+	good := kept()
+	u.expect(cli.ExitWarning, line+diverged, `\.backup\.diverged: `)
+	u.expect(0, line+up)
+	require.NoFileExists(t, good[0])
+	require.FileExists(t, good[1])
+	u.expect(0, "backup --check "+only(t, "hourly/*.diverged"))
+}
+
+// Version 0.13 gave diverged backups ordinary names. What it has left looks like a directory whose --keep was higher.
+func TestKeepShrinksASurplusGradually(t *testing.T) {
+	for _, tt := range []struct {
+		name                string
+		files, edited, keep int
+		left                []string // the numbers after each run
+	}{
+		{"no surplus", 4, 0, 4, []string{"2 3 4 5", "3 4 5 6"}},
+		{"one more", 5, 0, 4, []string{"3 4 5 6", "4 5 6 7"}},
+		{"many more", 12, 0, 5, []string{"3 4 5 9 10 11 12 13", "5 9 10 11 12 13 14", "10 11 12 13 14 15", "12 13 14 15 16"}},
+		{"a much lower --keep", 5, 0, 1, []string{"6"}},
+		{"edited backups hold nothing up", 6, 2, 4, []string{"1 2 4 5 6 7", "1 2 5 6 7 8"}},
+	} {
+		t.Chdir(t.TempDir())
+		u, url := user{t: t}, memberIn(t, 1, admin.StateUp, someBackup(t))
+		for range tt.files {
+			u.expect(0, "backup --keep 99 hourly --url "+url)
+		}
+		for _, name := range kept()[:tt.edited] {
+			save(t, name, "edited")
+		}
+		for _, want := range tt.left {
+			u.expect(0, fmt.Sprintf("backup --keep %d hourly --url %s", tt.keep, url))
+			var left []string
+			for _, f := range must(listBackups("hourly", someCluster)) {
+				left = append(left, fmt.Sprint(f.number))
+			}
+			require.Equal(t, want, strings.Join(left, " "), tt.name)
+		}
+	}
+}
+
+func TestDivergedBackupReplacesNoFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	u, diverged := user{t: t}, memberIn(t, 1, admin.StateDiverged, someBackup(t))
+	save(t, "latest", "good")
+	u.expect(cli.ExitFailed, "backup --force latest --url "+diverged, "choose another name")
+	require.Equal(t, "good", string(must(os.ReadFile("latest"))))
+	u.expect(0, "backup --force another --url "+diverged)
+	u.expect(0, "backup --force latest --url "+diverged+","+memberIn(t, 2, admin.StateUp, someBackup(t)))
+	u.expect(0, "backup --check latest")
+}
+
 // A database names no index, so the status must. Restarted members report an outdated one until they have a leader.
 func TestKeepTakesTheIndexOfADatabaseAfterTheBackup(t *testing.T) {
 	database := make([]byte, 512)

@@ -116,13 +116,13 @@ func (s *session) confirmRestore(ctx context.Context, save func() (path string, 
 	case ctx.Err() != nil:
 		return errors.New("nothing was changed, because the command was interrupted before the restore began")
 	case err == nil:
-		s.Notef("The present state is saved in %s. Restore that file to undo this restore.\n", path)
+		s.Notef("The present state is saved in %s. Restore that file to return to it. It lacks any later command of a client.\n", path)
 		return nil
 	}
 	s.Notef("The present state could not be saved: %v\n"+
 		"If you continue, the restore cannot be undone. To keep the state, do not continue, and correct the cause, "+
 		"or stop the members and copy their data directories.\n", err)
-	return s.confirm(ctx)
+	return s.confirmWith(ctx, "discard") // a second yes may have been typed during the save, before this warning
 }
 
 // savePresentState takes a backup into the working directory, and returns its absolute path.
@@ -131,7 +131,7 @@ func (s *session) savePresentState(ctx context.Context, a *remote.Answer) (strin
 	if err != nil {
 		return "", err
 	}
-	taken, err := s.takeBackup(ctx, a, namedByContent(prefix, func(_ contents, sum string) (string, error) {
+	taken, err := s.takeBackup(ctx, a, namedByContent(prefix, func(*os.File) {}, func(_ contents, sum string) (string, error) {
 		return prefix + "-" + sum + ".backup", nil
 	}))
 	return taken.path, err

@@ -25,7 +25,9 @@ func TestRestoreConfirmations(t *testing.T) {
 		{"yes", "yes\n", nil, true, true, 1, "is saved in present"},
 		{"not saved, and no", "yes\nno\n", full, true, false, 2, "could not be saved: the disk is full"},
 		{"not saved, and no answer", "yes\n", full, true, false, 2, "cannot be undone"},
-		{"not saved, and yes again", "yes\nyes\n", full, true, true, 2, "cannot be undone"},
+		{"not saved, and a yes that may be typed ahead", "yes\nyes\n", full, true, false, 2, "cannot be undone"},
+		{"not saved, and discard", "yes\ndiscard\n", full, true, true, 2, "Type discard"},
+		{"saved, but clients may go on", "yes\n", nil, true, true, 1, "lacks any later command"},
 		{"interrupted", "yes\nyes\n", context.Canceled, true, false, 1, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -43,7 +45,7 @@ func TestRestoreConfirmations(t *testing.T) {
 			})
 			require.Equal(t, tt.saves, saves)
 			require.Equal(t, tt.restores, err == nil, "%v", err)
-			require.Equal(t, tt.questions, strings.Count(said.String(), "Type yes"))
+			require.Equal(t, tt.questions, strings.Count(said.String(), " to continue: "))
 			require.Contains(t, said.String(), tt.says)
 		})
 	}

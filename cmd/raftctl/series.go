@@ -20,6 +20,9 @@ import (
 // A run deletes only files with a lower number than that of its own, complete backup. So the file with the highest
 // number always stays, however many runs overlap.
 
+// divergedSuffix ends the name of a backup from a diverged member, so that no run counts or deletes it.
+const divergedSuffix = ".diverged"
+
 // backupName holds the parts of such a name. In the name of a temporary file, only the cluster and the number are set.
 type backupName struct {
 	cluster               string
@@ -114,3 +117,10 @@ func (files backupFiles) obsolete(own backupName, keep int) (obsolete backupFile
 	}
 	return obsolete
 }
+
+// waitsForLaterRun reports whether an obsolete backup stays for now, given how many older ones the run has passed.
+//
+// Usually one backup is obsolete. There are more after --keep was lowered, but also after version 0.13 has added diverged
+// backups under ordinary names. Then the oldest `keep` are the last good ones, so they must not go at once. Deleting
+// two in each run still shrinks the surplus.
+func waitsForLaterRun(older, keep int) bool { return older >= 2 && older < keep }
