@@ -16,7 +16,7 @@ import (
 
 // target is the file that an export makes. Until it is complete, it lies in a temporary directory beside its place.
 type target struct {
-	path       string // absolute, and without links
+	path       string // absolute, and without links, unless it passes a junction
 	temporary  string
 	out, spool *os.File
 	unwatch    func() bool // or nil
@@ -58,6 +58,11 @@ func resolve(dir string) (_ string, err error) {
 		if dir, err = filepath.Abs(cmp.Or(dir, ".")); err != nil {
 			return "", err
 		}
+		resolved, err := filepath.EvalSymlinks(dir)
+		if info, statErr := os.Stat(dir); err != nil && statErr == nil && info.IsDir() {
+			return dir, nil // EvalSymlinks refuses a path through a junction or a mounted folder
+		}
+		return resolved, err
 	}
 	dir, err = filepath.EvalSymlinks(cmp.Or(dir, "."))
 	if err != nil || filepath.IsAbs(dir) {
