@@ -146,36 +146,17 @@ func TestKeepDoesNotCountDivergedBackups(t *testing.T) {
 	u.expect(0, "backup --check "+only(t, "hourly/*.diverged"))
 }
 
-// Version 0.13 gave diverged backups ordinary names. What it has left looks like a directory whose --keep was higher.
-func TestKeepShrinksASurplusGradually(t *testing.T) {
-	for _, tt := range []struct {
-		name                string
-		files, edited, keep int
-		left                []string // the numbers after each run
-	}{
-		{"no surplus", 4, 0, 4, []string{"2 3 4 5", "3 4 5 6"}},
-		{"one more", 5, 0, 4, []string{"3 4 5 6", "4 5 6 7"}},
-		{"many more", 12, 0, 5, []string{"3 4 5 9 10 11 12 13", "5 9 10 11 12 13 14", "10 11 12 13 14 15", "12 13 14 15 16"}},
-		{"a much lower --keep", 5, 0, 1, []string{"6"}},
-		{"edited backups hold nothing up", 6, 2, 4, []string{"1 2 4 5 6 7", "1 2 5 6 7 8"}},
-	} {
-		t.Chdir(t.TempDir())
-		u, url := user{t: t}, memberIn(t, 1, admin.StateUp, someBackup(t))
-		for range tt.files {
-			u.expect(0, "backup --keep 99 hourly --url "+url)
-		}
-		for _, name := range kept()[:tt.edited] {
-			save(t, name, "edited")
-		}
-		for _, want := range tt.left {
-			u.expect(0, fmt.Sprintf("backup --keep %d hourly --url %s", tt.keep, url))
-			var left []string
-			for _, f := range must(listBackups("hourly", someCluster)) {
-				left = append(left, fmt.Sprint(f.number))
-			}
-			require.Equal(t, want, strings.Join(left, " "), tt.name)
-		}
+// Diverged backups under ordinary names, as version 0.13 wrote them, look the same.
+func TestLowerKeepDeletesTheSurplusAtOnce(t *testing.T) {
+	t.Chdir(t.TempDir())
+	u, url := user{t: t}, memberIn(t, 1, admin.StateUp, someBackup(t))
+	for range 7 {
+		u.expect(0, "backup --keep 99 hourly --url "+url)
 	}
+	before := kept()
+	u.expect(0, "backup --keep 4 hourly --url "+url)
+	require.Len(t, kept(), 4)
+	require.Subset(t, kept(), before[4:])
 }
 
 func TestDivergedBackupReplacesNoFile(t *testing.T) {

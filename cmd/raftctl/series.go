@@ -117,10 +117,3 @@ func (files backupFiles) obsolete(own backupName, keep int) (obsolete backupFile
 	}
 	return obsolete
 }
-
-// waitsForLaterRun reports whether an obsolete backup stays for now, given how many older ones the run has passed.
-//
-// Usually one backup is obsolete. There are more after --keep was lowered, but also after version 0.13 has added diverged
-// backups under ordinary names. Then the oldest `keep` are the last good ones, so they must not go at once. Deleting
-// two in each run still shrinks the surplus.
-func waitsForLaterRun(older, keep int) bool { return older >= 2 && older < keep }
