@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"runtime"
 
+	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/replica"
 )
@@ -148,7 +149,7 @@ func (t *target) claimAndRename() error {
 		return err
 	}
 	closeErr := claim.Close()
-	renameErr := os.Rename(t.out.Name(), t.path)
+	renameErr := oserr.RetryInUse(func() error { return os.Rename(t.out.Name(), t.path) })
 	if err := cmp.Or(closeErr, renameErr); err != nil {
 		return errors.Join(err, os.Remove(t.path))
 	}
