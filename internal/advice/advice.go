@@ -159,6 +159,23 @@ func Restart(noun string, silent, older, recovered []string) string {
 	return strings.Join(steps, " ")
 }
 
+// Verify advises a comparison, if members or hosts have ended on an older copy of their directory. Such a member may have
+// led in a term that it had forgotten, and left the others with different entries. how is one of the constants below.
+func Verify(noun string, older []string, how string) []string {
+	if len(older) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("If %s ran from an outdated copy of the data directory before that was noticed, "+
+		"the states of the other %ss may differ. %s", Named(noun, older), noun, how)}
+}
+
+// A comparison needs a leader, and two members.
+const (
+	VerifyNow    = "Run “raftctl verify” before you replace or remove any member."
+	VerifyLater  = "Run “raftctl verify” once the cluster has a leader and at least two running members."
+	VerifyGroups = "Run “raftctl verify --group N” for each group, once it has a leader and at least two running members."
+)
+
 // Named returns a phrase such as "member 1", or "members 1, 2, and 3".
 func Named(noun string, names []string) string {
 	switch last := len(names) - 1; last {

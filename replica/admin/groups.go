@@ -239,6 +239,10 @@ func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
 	hosts := hostsOf(statuses)
 	all.noteVersions(hosts.versionOf)
 	all.Advice = adviceOnGroups(unprefixed, in[StateSilent], older)
+	if slices.ContainsFunc(statuses, func(s replica.GroupStatus) bool { return phrase.OlderCopy.In(s.Stopped) }) {
+		older = append(older, fmt.Sprint(self))
+	}
+	all.Advice = append(all.Advice, advice.Verify("host", older, advice.VerifyGroups)...)
 	for _, warning := range slices.Sorted(maps.Keys(warnings)) {
 		if hasRemedy(all.Advice, warning) {
 			warning, _ = health.CutRemedy(warning)

@@ -3,11 +3,14 @@
 package admin
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/advice"
 	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/replica"
 )
@@ -33,6 +36,62 @@ func TestAdviceDoesNotStartAnOlderCopy(t *testing.T) {
 			advice := strings.Join(newView(test.reports[0], test.reports).describe().Advice, " ")
 			require.Regexp(t, test.says, advice)
 			require.NotRegexp(t, test.never, advice)
+		})
+	}
+}
+
+// endedMember is a member that has stopped with an error.
+type endedMember struct {
+	replica.AnyMember
+	err error
+}
+
+func (endedMember) Status() replica.Status                  { return replica.Status{ID: 3} }
+func (endedMember) Survey(context.Context) []replica.Status { return nil }
+func (m endedMember) Err() error                            { return m.err }
+
+func (endedMember) Done() <-chan struct{} {
+	done := make(chan struct{})
+	close(done)
+	return done
+}
+
+func TestAdviceComparesStatesAfterAnOlderCopy(t *testing.T) {
+	// In members, v is a voter and n a non-voter. A capital has stopped for that cause.
+	report := func(members, cause string, leader uint64, spare int) replica.Status {
+		s := replica.Status{ID: 1, Leader: leader, Term: 2, Spare: spare}
+		for i, kind := range strings.ToLower(members) {
+			m := replica.MemberStatus{ID: uint64(i + 1), Address: string(rune('a' + i)), Voter: kind == 'v', NonVoter: kind == 'n', Active: true}
+			if kind != rune(members[i]) {
+				m.LastError = cause
+			}
+			s.Members = append(s.Members, m)
+		}
+		return s
+	}
+	member := func(members string, leader uint64, spare int) func(string) Status {
+		return func(cause string) Status { return newView(report(members, cause, leader, spare), nil).describe() }
+	}
+	for name, test := range map[string]struct {
+		status func(cause string) Status
+		says   string
+	}{
+		"a voter":            {member("vvV", 1, 0), advice.VerifyNow},
+		"a non-voter":        {member("vvvN", 1, 1), advice.VerifyNow},
+		"during an election": {member("vvV", 0, 0), advice.VerifyLater},
+		"no majority":        {member("vVV", 1, -1), advice.VerifyLater},
+		"one state is left":  {member("vN", 1, 0), advice.VerifyLater},
+		"the member itself":  {func(cause string) Status { return survey(t.Context(), endedMember{err: errors.New(cause)}) }, advice.VerifyLater},
+		"another host": {func(cause string) Status {
+			return describeHost(1, []replica.GroupStatus{{Group: 1, Status: report("vvV", cause, 1, 0)}}).Status
+		}, advice.VerifyGroups},
+		"the host itself": {func(cause string) Status {
+			return describeHost(1, []replica.GroupStatus{{Group: 1, Stopped: cause}}).Status
+		}, advice.VerifyGroups},
+	} {
+		t.Run(name, func(t *testing.T) {
+			require.Contains(t, strings.Join(test.status("member "+string(phrase.OlderCopy)).Advice, " "), test.says)
+			require.NotContains(t, strings.Join(test.status("nothing answers there").Advice, " "), "verify")
 		})
 	}
 }

@@ -55,10 +55,14 @@ func survey(ctx context.Context, m replica.AnyMember) Status {
 		why = replica.ErrRemoved.Error()
 	}
 	if why != "" {
-		return Status{
+		s := Status{
 			Asked: ID(own.ID), Level: Critical, Summary: "This member has stopped", Members: []Member{},
 			Advice: []string{"This member has stopped: " + why + ". Ask another member about the cluster."},
 		}
+		if phrase.OlderCopy.In(why) {
+			s.Advice = append(s.Advice, advice.Verify("member", []string{fmt.Sprint(own.ID)}, advice.VerifyLater)...)
+		}
+		return s
 	}
 	return v.withSplit(v.describe())
 }
@@ -112,6 +116,7 @@ func (v *view) describe() Status {
 	}
 	s.Summary = majority.Summary()
 	s.Advice = append(s.Advice, majority.Advice(v.remedies())...)
+	s.Advice = append(s.Advice, v.adviceAfterOlderCopy(&s)...)
 	undecided := noStatePrevails(s.Members)
 	if undecided {
 		s.Advice = append(s.Advice, "The members' states differ, and no majority agrees on one state, so replace no member yet. "+
@@ -147,6 +152,23 @@ func (v *view) describe() Status {
 		s.Advice = append(s.Advice, v.own.Notice+".")
 	}
 	return s
+}
+
+// adviceAfterOlderCopy includes non-voters, because the copy may be from a time when they voted.
+func (v *view) adviceAfterOlderCopy(s *Status) []string {
+	var older []string
+	running := 0
+	for _, m := range s.Members {
+		if m.State != StateSilent {
+			running++
+		} else if phrase.OlderCopy.In(m.Problem) {
+			older = append(older, v.members.name(uint64(m.ID)))
+		}
+	}
+	if s.Leader == 0 || s.Spare < 0 || running < 2 {
+		return advice.Verify("member", older, advice.VerifyLater)
+	}
+	return advice.Verify("member", older, advice.VerifyNow)
 }
 
 // majority sorts the voters by what they lack.
