@@ -95,6 +95,15 @@ func mayRetire(ctx context.Context, member *Member, lastUse uint64) bool {
 	return len(all) > 0
 }
 
+// Digest writes the bytes that version 1 wrote, until version 2 is enabled.
+func (b *Bank) Digest() (func(replica.DigestWriter) error, error) {
+	state := struct {
+		Balances map[string]int // JSON sorts the keys
+		Enabled  uint64         `json:",omitzero"` // since version 2
+	}{maps.Clone(b.Balances), b.Enabled}
+	return func(w replica.DigestWriter) error { return json.NewEncoder(w).Encode(state) }, nil
+}
+
 // gobMark begins a snapshot of version 2. Those of version 1 are JSON.
 const gobMark = "bank 2\n"
 

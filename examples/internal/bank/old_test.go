@@ -2,11 +2,14 @@ package bank
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"maps"
+
+	"github.com/raft/raft/replica"
 )
 
-// oldBank is release 1, which has written testdata/history/v1.history.
+// oldBank is release 1, which has written testdata/history/v1.history, and v1.1.history once it had a Digest.
 type oldBank map[string]int
 
 type oldCommand struct {
@@ -28,6 +31,28 @@ func (b oldBank) Restore(r io.Reader) error {
 	clear(b)
 	return json.NewDecoder(r).Decode(&b)
 }
+
+func (b oldBank) Digest() (func(replica.DigestWriter) error, error) {
+	state := struct{ Balances map[string]int }{maps.Clone(b)}
+	return func(w replica.DigestWriter) error { return json.NewEncoder(w).Encode(state) }, nil
+}
+
+// otherDigest is a release whose digest has another form: always, or only after the switch.
+type otherDigest struct {
+	*Bank
+	always bool
+}
+
+func (b otherDigest) Digest() (func(replica.DigestWriter) error, error) {
+	if b.Enabled < 2 && !b.always {
+		return b.Bank.Digest()
+	}
+	text := fmt.Sprint(*b.Bank)
+	return func(w replica.DigestWriter) error { _, err := io.WriteString(w, text); return err }, nil
+}
+
+// noDigest is a release without Digest.
+type noDigest struct{ replica.Machine[Command, bool] }
 
 // laterBank is a release without the field Bonus.
 type laterBank struct{ *Bank }

@@ -2,6 +2,7 @@ package bank
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"maps"
 	"testing"
@@ -232,4 +233,46 @@ func TestLaterSwitchStopsThisVersion(t *testing.T) {
 	var snapshot bytes.Buffer
 	require.NoError(t, write(&snapshot))
 	assert.ErrorContains(t, New().Restore(&snapshot), "upgrade this member")
+}
+
+// The members compare their states after each step of a rolling upgrade.
+func TestDigestDuringUpgrade(t *testing.T) {
+	type release func(s site, id uint64) replica.AnyMember
+	current := func(s site, id uint64) replica.AnyMember { return s.current(id) }
+	none := func(s site, id uint64) replica.AnyMember {
+		return deploy[noDigest, Command](s, id, Version, noDigest{New()})
+	}
+	other := func(always bool) release {
+		return func(s site, id uint64) replica.AnyMember {
+			return deploy[otherDigest, Command](s, id, Version, otherDigest{New(), always})
+		}
+	}
+	for name, tc := range map[string]struct {
+		releases []release
+		alarm    bool
+	}{
+		"a new field":                      {[]release{current}, false},
+		"another form after the switch":    {[]release{other(false)}, false},
+		"another form at once":             {[]release{other(true)}, true},
+		"a release without Digest between": {[]release{none, other(true)}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onOldRelease(t, func(t *testing.T, s site) {
+				alarm := false
+				var m replica.AnyMember
+				for _, upgrade := range tc.releases {
+					for id := range uint64(3) {
+						m = upgrade(s, id+1)
+						alarm = errors.Is(m.Verify(t.Context()), replica.ErrDiverged) || alarm
+					}
+				}
+				assert.Equal(t, tc.alarm, alarm)
+				if m, ok := m.(*replica.Member[otherDigest, Command, bool]); ok {
+					_, err := m.Do(t.Context(), Command{Enable: Version})
+					require.NoError(t, err)
+				}
+				assert.NoError(t, m.Verify(t.Context()))
+			})
+		})
+	}
 }

@@ -15,6 +15,9 @@ import (
 // After an upgrade, one member replays the old commands, while another restores an old snapshot. Both run
 // today's code, so they must agree, however types and wording have changed. Only a difference between
 // such copies fails the test. The recorded results and reads explain it.
+//
+// Digests are the exception: during a rolling upgrade, members compare those of two releases. So today's must equal
+// the recorded ones, if both releases are a replica.Digester.
 
 // historySkipped entries come before the first command of a run, even if only a later release is Positioned.
 const historySkipped = 1
@@ -29,9 +32,12 @@ const (
 	keepFormats = "Restore and New must read all that earlier releases stored, and lose none of it."
 	keepInitial = keepFormats + " If you have only changed the initial data in the test's New, " +
 		"make that change in the code of that release too, and record it again."
+	keepDigest = "Digest must write the same bytes for equal states in every release, and stored commands must lead to the same state. " +
+		"Leave a new field out of the digest while it is zero, as the JSON tag omitzero does. If the digest must change, " +
+		"write the new form only after a command has switched it on. See docs/program/changing.md#keep-the-digest"
 )
 
-// replayFile returns an error if copies differ. Otherwise, the notes name the first result and the first
+// replayFile returns an error if copies differ, or a digest has changed. Otherwise, the notes name the first result and the first
 // read that differ from the recorded ones.
 func (t *Tester) replayFile(path, text string) (notes []string, err error) {
 	runs, err := parseHistory(text, maxHistoryBytes)
@@ -44,6 +50,9 @@ func (t *Tester) replayFile(path, text string) (notes []string, err error) {
 		r := replay{historyRun: run, t: t, path: path, release: release, notes: changed}
 		if f := guard(func() { r.run(uint64(i) + 1) }); f != nil {
 			return nil, r.explain(f)
+		}
+		if r.otherDigest != nil {
+			return nil, r.otherDigest
 		}
 	}
 	return slices.Sorted(maps.Values(changed)), nil
@@ -67,6 +76,9 @@ type replay struct {
 	read any
 	// notes has the keys "result" and "read".
 	notes map[string]string
+	// otherDigest describes the first digest that differs from the recorded one. It is reported only if the copies agree,
+	// because a changed Apply also changes digests.
+	otherDigest error
 }
 
 // visible is what clients and Member.Verify see of a state.
@@ -116,6 +128,7 @@ func (r *replay) run(seed uint64) {
 		r.read = now.read
 		r.fromSnapshot(now)
 		r.compareWithRecord(now)
+		r.compareDigest(now)
 	}
 	if r.files != nil && r.t.persistent {
 		r.fromFiles(now)
@@ -184,6 +197,25 @@ func (r *replay) compareWithRecord(now visible) {
 		compare("result", s.result, r.results[r.at-1])
 	}
 	compare("read", s.read, now.read)
+}
+
+// compareDigest sets otherDigest. The copy that restores the snapshot is already known to have the same digest.
+func (r *replay) compareDigest(now visible) {
+	s := r.steps[r.at]
+	if s.digest == "" || !r.t.habits.digests || r.otherDigest != nil {
+		return
+	}
+	recordedSum, recorded := s.digest.parts()
+	sum, text := summarizeDigest(now.digest).parts()
+	if sum == recordedSum {
+		return
+	}
+	if text == recorded {
+		text += " (they differ after the part that is shown)"
+	}
+	r.otherDigest = fmt.Errorf("%s:%d: during an upgrade from %s, Member.Verify would report healthy members as diverged.\n"+
+		"The first difference appears %s.\nThere, the digest of %s was %s, and that of this code is %s.\nFix your state machine: %s",
+		r.path, s.line, r.release, r.when(), r.release, recorded, text, keepDigest)
 }
 
 func (r *replay) when() string {
