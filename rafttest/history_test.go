@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"testing"
 
@@ -143,4 +144,35 @@ func TestHistoryFormat1(t *testing.T) {
 		tier.Slow(t)
 		assert.Empty(t, releaseOf(testmachine.OnDisk)(t, "testdata/history-on-disk", ""))
 	})
+}
+
+func TestMachineSimulatesUnlessTheHistoryFailsTheTest(t *testing.T) {
+	recordedDir := t.TempDir()
+	require.Contains(t, purses{}.run(t, recordedDir, "v1"), "commit it")
+	for name, tt := range map[string]struct {
+		history, record, fails string
+		simulates              bool
+	}{
+		"missing":                    {history: t.TempDir(), fails: "has no recorded release"},
+		"recording":                  {history: t.TempDir(), record: "v1", fails: "commit it"},
+		"recorded":                   {history: recordedDir, simulates: true},
+		"recording for another test": {record: "v1", simulates: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Setenv("RAFTTEST_SEEDS", "1")
+			t.Setenv("RAFTTEST_RECORD", tt.record)
+			simulated := false
+			failure := simtest.FailureOf(t, rafttest.Machine[*purse, int, bool]{
+				New: func(string) *purse {
+					simulated = simulated || strings.Contains(string(debug.Stack()), ".Simulate(")
+					return &purse{step: 1}
+				},
+				Command: func(r *rand.Rand) int { return r.IntN(9) },
+				History: tt.history,
+			}.Run)
+			assert.Contains(t, failure, tt.fails)
+			assert.Equal(t, tt.simulates, failure == "", failure)
+			assert.Equal(t, tt.simulates, simulated)
+		})
+	}
 }
