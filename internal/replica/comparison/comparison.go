@@ -38,6 +38,8 @@ type Member struct {
 	Earlier bool
 	// Down: its host does not answer.
 	Down bool
+	// Version is its replica.Config.Version.
+	Version uint64
 }
 
 // Output is what the group must do.

@@ -141,7 +141,7 @@ func (c *Comparison) judge(v View, r *round) Result {
 	}
 	kinds := r.byKind(summed)
 	for _, ids := range kinds {
-		proven, err := c.compare(r, ids)
+		proven, err := c.compare(v, r, ids)
 		result.Proven = result.Proven || proven
 		problems = append(problems, err)
 	}
@@ -173,7 +173,7 @@ func (r *round) digests(id uint64) bool { return r.reports[id].Outcome == OfDige
 
 // compare notes a finding for each of these members, and returns an error if their sums differ. The round of an
 // addition marks none: the only member with all data may be the one that differs.
-func (c *Comparison) compare(r *round, ids []uint64) (proven bool, err error) {
+func (c *Comparison) compare(v View, r *round, ids []uint64) (proven bool, err error) {
 	if len(ids) < 2 {
 		return false, nil
 	}
@@ -200,7 +200,18 @@ func (c *Comparison) compare(r *round, ids []uint64) (proven bool, err error) {
 	if len(camps) == 1 {
 		return false, nil
 	}
-	return proven, difference{index: r.index, camps: camps, tie: tie, proven: proven}
+	return proven, difference{index: r.index, camps: camps, tie: tie, proven: proven, mixed: v.hasMixedVersions(ids)}
+}
+
+// hasMixedVersions reports whether these members run different versions of the application.
+func (v View) hasMixedVersions(ids []uint64) bool {
+	versions := map[uint64]bool{}
+	for _, m := range v.Members {
+		if slices.Contains(ids, m.ID) {
+			versions[m.Version] = true
+		}
+	}
+	return len(versions) > 1
 }
 
 // camps groups members by their sums. The largest camp is the first. Of equal ones, that with fewer members that
@@ -226,6 +237,7 @@ type difference struct {
 	index       uint64
 	camps       [][]uint64
 	tie, proven bool
+	mixed       bool // the members run different versions of the application
 }
 
 func (d difference) Unwrap() error { return ErrDiverged }
@@ -238,6 +250,10 @@ func (d difference) Error() string {
 	who := fmt.Sprintf("members %v have %s than members %v", slices.Concat(d.camps[1:]...), what, d.camps[0])
 	if d.tie {
 		who = fmt.Sprintf("each of these sets of members has %s than the other sets: %v", what, d.camps)
+	}
+	if d.proven && d.mixed {
+		who += ". They run different application versions, so the cause may also be that Digest writes other bytes " +
+			"for equal states: rule that out before you replace a member"
 	}
 	if d.proven {
 		return fmt.Sprintf("%v: at index %d, %s", ErrDiverged, d.index, who)

@@ -112,10 +112,11 @@ func (v *verifying) view(n *node) comparison.View {
 }
 
 func (e *Engine) comparing(id uint64) comparison.Member {
+	version := e.remotes.greeted[id].Program
 	if id == e.self {
-		return comparison.Member{ID: id}
+		return comparison.Member{ID: id, Version: version}
 	}
-	return comparison.Member{ID: id, Earlier: e.lacks(id, wire.FeatureReport), Down: !e.isUp(id)}
+	return comparison.Member{ID: id, Version: version, Earlier: e.lacks(id, wire.FeatureReport), Down: !e.isUp(id)}
 }
 
 // add handles a CallVerify.
