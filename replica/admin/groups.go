@@ -239,6 +239,9 @@ func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
 	hosts := hostsOf(statuses)
 	all.noteVersions(hosts.versionOf)
 	all.Advice = adviceOnGroups(unprefixed, in[StateSilent], older)
+	if all.hasMixedVersions() && len(by[diverged]) > 0 {
+		all.Advice = slices.Insert(all.Advice, 0, changedDigest)
+	}
 	if slices.ContainsFunc(statuses, func(s replica.GroupStatus) bool { return phrase.OlderCopy.In(s.Stopped) }) {
 		older = append(older, fmt.Sprint(self))
 	}

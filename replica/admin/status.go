@@ -117,6 +117,7 @@ func (v *view) describe() Status {
 	s.Summary = majority.Summary()
 	s.Advice = append(s.Advice, majority.Advice(v.remedies())...)
 	s.Advice = append(s.Advice, v.adviceAfterOlderCopy(&s)...)
+	aboutStates := len(s.Advice)
 	undecided := noStatePrevails(s.Members)
 	if undecided {
 		s.Advice = append(s.Advice, "The members' states differ, and no majority agrees on one state, so replace no member yet. "+
@@ -138,6 +139,9 @@ func (v *view) describe() Status {
 	}
 	s.Advice = append(s.Advice, v.adviceOnMembers(s.Members, undecided)...)
 	s.noteVersions(v.versionOf)
+	if s.hasMixedVersions() && slices.ContainsFunc(s.Members, func(m Member) bool { return m.State == StateDiverged }) {
+		s.Advice = slices.Insert(s.Advice, aboutStates, changedDigest)
+	}
 	lacksLeader := s.Leader == 0 && !majority.Electing
 	if lacksLeader || s.Spare < 0 {
 		s.Level = Critical

@@ -31,6 +31,17 @@ func (s *Status) noteVersions(of func(id uint64) uint64) {
 	s.Summary += "; the members run application versions " + strings.Join(names, " and ")
 }
 
+// changedDigest comes before the other advice on diverged members, because replacing them would not help.
+const changedDigest = "The members run different application versions, so their states may be equal although their digests differ. " +
+	"Before you replace a member, check that the state machine's Digest writes the same bytes in these versions. " +
+	"If it does not, correct it or roll back, and run “raftctl verify” again. " +
+	"See https://github.com/raft/raft/blob/main/docs/program/changing.md#keep-the-digest"
+
+// hasMixedVersions needs noteVersions.
+func (s *Status) hasMixedVersions() bool {
+	return slices.ContainsFunc(s.Members, func(m Member) bool { return m.Version != "" })
+}
+
 // versionOf prefers what a member says of itself.
 func (v *view) versionOf(id uint64) (version uint64) {
 	for _, r := range v.reports {
