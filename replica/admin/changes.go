@@ -362,9 +362,11 @@ func verify(ctx context.Context, m replica.AnyMember, _ Change) (string, error) 
 		return "", err
 	}
 	s := survey(ctx, m)
+	own := roster(m.Status().Members)
 	done := "The states of the members are equal."
 	for _, member := range s.Members {
-		switch {
+		switch judged, _ := own.byID(uint64(member.ID)); {
+		case member.State == StateDiverged && !judged.Diverged: // another member has not finished this comparison yet
 		case err != nil && (member.State == StateDiverged || member.Differs):
 			err = fmt.Errorf("%w; member %d is at %s", err, member.ID, member.Address)
 		case member.State != StateUp:

@@ -31,7 +31,7 @@ func look(ctx context.Context, m replica.AnyMember) *view {
 			}
 		}
 		v := newView(own, reports)
-		unsettled := v.awaitsAnswer() || v.electing() || v.connecting() || v.arriving()
+		unsettled := v.awaitsAnswer() || v.electing() || v.connecting() || v.arriving() || v.comparing()
 		if !unsettled || notify.Sleep(ctx, surveyPause) != nil {
 			return v
 		}
@@ -58,6 +58,17 @@ func (v *view) connecting() bool {
 // arriving reports whether a member is not ready yet, although nothing is known to be wrong with it.
 func (v *view) arriving() bool {
 	return slices.ContainsFunc(v.members, func(m replica.MemberStatus) bool { return v.member(m).State == StateUnready })
+}
+
+// comparing reports whether the members disagree on who has diverged. Each ends a comparison by itself, so some
+// may still report the one before.
+func (v *view) comparing() bool {
+	return slices.ContainsFunc(v.reports, func(r replica.Status) bool {
+		return slices.ContainsFunc(r.Members, func(m replica.MemberStatus) bool {
+			own, known := roster(v.own.Members).byID(m.ID)
+			return known && own.Diverged != m.Diverged
+		})
+	})
 }
 
 // electing reports whether the leader is changing in the usual time. Members stay ready meanwhile.
