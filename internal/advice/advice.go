@@ -23,6 +23,8 @@ type Cluster struct {
 	Unfit []string
 	// AtMost, if set, limits Spare. The lists show neither broken links nor a change of the members.
 	AtMost *int
+	// Because says why the cluster tolerates no failure, if the lists do not. It begins with ", because".
+	Because string
 	// Electing says that the lack of a Leader is that of a usual election.
 	Electing bool
 	// Troubled are all members with any trouble, non-voters included.
@@ -47,7 +49,7 @@ func (c Cluster) Spare() int {
 // Summary says in one line which members are in trouble, who leads, and how many more failures the cluster tolerates.
 func (c Cluster) Summary() string {
 	parts := Troubles("member", c.Silent, c.Unfit, slices.Concat(c.Full, c.Troubled))
-	outlook := "the cluster " + Tolerates(c.Spare(), len(c.Silent)+len(c.Full)+len(c.Unfit) > 0)
+	outlook := "the cluster " + Tolerates(c.Spare(), len(c.Silent)+len(c.Full)+len(c.Unfit) > 0) + c.Because
 	switch {
 	case c.Electing:
 		return Line(append(parts, "a leader is being elected"))

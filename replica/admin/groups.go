@@ -235,7 +235,7 @@ func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
 		}
 	}
 	troubles := advice.Troubles("host", in[StateSilent], in[StateUnfit], in[StateImpaired])
-	all.Summary = advice.Line(append(troubles, summarizeHost(*all.Totals, all.Spare)))
+	all.Summary = advice.Line(append(troubles, summarizeHost(*all.Totals, all.Spare)+whyNoSpareOnHost(all.Spare, statuses)))
 	hosts := hostsOf(statuses)
 	all.noteVersions(hosts.versionOf)
 	all.Advice = adviceOnGroups(unprefixed, in[StateSilent], older)

@@ -201,6 +201,7 @@ func (v *view) majority(members []Member) advice.Cluster {
 			c.Recovered = append(c.Recovered, name)
 		}
 	}
+	c.Because = whyNoSpare(c.Spare(), c.Voters, c.Working()-len(c.Unfit), v.reports...)
 	c.Electing = v.electing() && c.Spare() >= 0
 	return c
 }

@@ -1,0 +1,58 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/raft/raft/replica"
+)
+
+// reservedStop is in a Status.Notice that names a reserved stop. That text never comes from another process.
+const reservedStop = "Permission to stop"
+
+// whyNoSpare continues the words "tolerates no failure". It returns "" if failed voters are the whole reason. fit
+// counts the others. The first report is that of the asked member.
+func whyNoSpare(spare, voters, fit int, reports ...replica.Status) string {
+	switch {
+	case spare != 0:
+		return ""
+	case voters == 1:
+		return ", because it has only one voter"
+	case voters == 2:
+		return ", because it has only two voters"
+	case fit <= voters/2+1:
+		return ""
+	case strings.Contains(reports[0].Notice, reservedStop):
+		return ", because a member has reserved a stop"
+	}
+	for _, r := range reports {
+		members := roster(r.Members)
+		own, _ := members.byID(r.ID)
+		at := slices.IndexFunc(members, func(m replica.MemberStatus) bool { return m.ID != r.ID && m.Voter && !reachable(m) })
+		if own.Voter && at >= 0 {
+			return fmt.Sprintf(", because member %s has no contact with member %s", members.name(r.ID), members.name(members[at].ID))
+		}
+	}
+	// The reports show no joint configuration, no first dial that is under way, and on a Host no links between other hosts.
+	return ", because a connection between two voters is missing, as just after a restart, or the membership is changing"
+}
+
+// whyNoSpareOnHost is whyNoSpare for the first of the weakest groups.
+func whyNoSpareOnHost(spare int, statuses []replica.GroupStatus) string {
+	at := slices.IndexFunc(statuses, func(s replica.GroupStatus) bool { return s.Spare == 0 && s.Stopped == "" && s.Waiting == "" })
+	if at < 0 {
+		return ""
+	}
+	s := &statuses[at].Status
+	voters, fit := 0, 0
+	for _, m := range s.Members {
+		if m.Voter {
+			voters++
+		}
+		if m.Voter && answers(s, m) && !m.Unfit {
+			fit++
+		}
+	}
+	return whyNoSpare(spare, voters, fit, *s)
+}
