@@ -103,6 +103,7 @@ func authorities(c *tls.Config) *x509.CertPool {
 
 // watchCertificate logs if the certificate expires soon, until the host ends.
 func (h *Host) watchCertificate() {
+	h.warnOfCertificateName()
 	var logged string
 	var loggedAt time.Time
 	for {
