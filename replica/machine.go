@@ -113,7 +113,8 @@ type Positioned interface {
 // Digests are also compared before a new member becomes a voter.
 type Digester interface {
 	// Digest is like Machine.Snapshot, but the returned function must write the same bytes for equal states, even
-	// across versions of the application.
+	// across versions of the application. So leave a new field out while it is zero: see
+	// https://github.com/raft/raft/blob/main/docs/program/changing.md#keep-the-digest.
 	Digest() (func(DigestWriter) error, error)
 }
 

@@ -39,6 +39,7 @@ var fixedNames = []string{
 	"docs/program/calls.md#long-polls",
 	"docs/program/calls.md#positions",
 	"docs/program/changing.md",
+	"docs/program/changing.md#keep-the-digest",
 	"docs/program/commands.md",
 	"docs/program/leading.md",
 	"docs/program/sql.md#migration-tools",
