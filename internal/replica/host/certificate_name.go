@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/raft/raft/internal/certname"
 )
 
 // warnOfCertificateName logs if the other members would refuse this host's certificate for its names. Otherwise only they
@@ -37,11 +39,7 @@ func (h *Host) warnOfCertificateName() {
 // cause. It returns nil if that is not known.
 func refusalOfName(c *tls.Config, host string) error {
 	defer func() { _ = recover() }() // a callback may need the values of a real handshake
-	bare, _, _ := strings.Cut(host, "%")
-	names := func(leaf *x509.Certificate) bool {
-		return leaf.VerifyHostname(host) == nil || leaf.VerifyHostname(bare) == nil
-	}
-	if own := ownCertificate(c); c.ServerName != "" || own != nil && names(own.chain[0]) {
+	if own := ownCertificate(c); c.ServerName != "" || own != nil && certname.Matches(own.chain[0], host) {
 		return nil
 	}
 	serverName := strings.TrimSuffix(host, ".")
@@ -49,11 +47,11 @@ func refusalOfName(c *tls.Config, host string) error {
 		serverName = "" // as in crypto/tls
 	}
 	chains := servedChains(c, &tls.ClientHelloInfo{ServerName: serverName})
-	if len(chains) == 0 || slices.ContainsFunc(chains, func(chain []*x509.Certificate) bool { return names(chain[0]) }) {
+	if len(chains) == 0 || slices.ContainsFunc(chains, func(chain []*x509.Certificate) bool { return certname.Matches(chain[0], host) }) {
 		return nil
 	}
 	if !c.InsecureSkipVerify {
-		return chains[0][0].VerifyHostname(bare)
+		return chains[0][0].VerifyHostname(certname.WithoutZone(host))
 	}
 	if c.VerifyConnection != nil { // that of package certs checks names, and others may not
 		err := c.VerifyConnection(tls.ConnectionState{ServerName: serverName, PeerCertificates: chains[0]})
