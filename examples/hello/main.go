@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"os/signal"
+	"syscall"
 
 	"github.com/raft/raft/replica"
 )
@@ -24,6 +26,7 @@ func (c *Counter) Snapshot() (func(io.Writer) error, error) {
 func (c *Counter) Restore(r io.Reader) error { return json.NewDecoder(r).Decode(c) }
 
 func main() {
+	signal.Ignore(syscall.SIGPIPE) // a log without a reader must not end a member
 	ctx := context.Background()
 	members := map[uint64]string{1: "127.0.0.1:0"} // id and address of each member
 	member, err := replica.Open(ctx, replica.Config{ID: 1, Dir: "hello-data", Members: members}, &Counter{})
