@@ -30,6 +30,5 @@ func TestSourceOfReplicaTestsIsMapped(t *testing.T) {
 	files, err := filepath.Glob("*_test.go")
 	require.NoError(t, err)
 	missing := slices.DeleteFunc(files, func(name string) bool { return mapped[name] })
-	const tolerated = 3 // so that branches which each add a file can be merged
-	assert.LessOrEqual(t, len(missing), tolerated, "add the first words of %s to the map in replica/doc_test.go", missing)
+	assert.Empty(t, missing, "add the first words of these names to the map in replica/doc_test.go")
 }
