@@ -12,7 +12,9 @@ import (
 // If that fails, as on a share that ignores root, the file is still a good backup.
 func giveToOwnerOf(f *os.File, other string) {
 	if info, err := os.Stat(other); err == nil && os.Geteuid() == 0 {
-		_ = f.Chown(int(info.Sys().(*syscall.Stat_t).Uid), -1)
+		if uid := info.Sys().(*syscall.Stat_t).Uid; uid != 0 { // a filter of system calls may kill for a needless Chown
+			_ = f.Chown(int(uid), -1)
+		}
 	}
 }
 

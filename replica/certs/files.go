@@ -11,7 +11,7 @@ import (
 
 // Root may renew the files that a member of another user loads. So a file keeps the owner and the group of the one
 // that it replaces, and a new file or directory gets the owner of its parent. Only root may give a file away, so
-// the errors of Chown are ignored.
+// the errors of Chown are ignored. Chown is called only if needed, because a filter of system calls may kill for it.
 
 func write(path string, data []byte, mode os.FileMode) error {
 	dir := filepath.Dir(path)
@@ -21,7 +21,7 @@ func write(path string, data []byte, mode os.FileMode) error {
 	return wholefile.Write(path, mode, func(w io.Writer) error {
 		f := w.(*os.File)
 		if old, err := os.Stat(path); err != nil {
-			_ = f.Chown(userOf(dir), -1)
+			giveTo(f, userOf(dir))
 		} else if err := keepAccess(f, mode, old); err != nil {
 			return err
 		}
@@ -34,15 +34,27 @@ func write(path string, data []byte, mode os.FileMode) error {
 // that all could read becomes private.
 func keepAccess(f *os.File, mode os.FileMode, old fs.FileInfo) error {
 	const byGroup, byOthers = 0o040, 0o004
+	made, err := f.Stat()
+	if err != nil {
+		return err
+	}
 	uid, gid := ownerOf(old)
-	if err := f.Chown(-1, gid); err == nil && old.Mode()&(byGroup|byOthers) == byGroup {
+	if _, own := ownerOf(made); (own == gid || f.Chown(-1, gid) == nil) && old.Mode()&(byGroup|byOthers) == byGroup {
 		if err := f.Chmod(mode | byGroup); err != nil {
 			return err
 		}
 	}
-	_ = f.Chown(uid, -1)
+	giveTo(f, uid)
 	return nil
 }
+
+func giveTo(f *os.File, uid int) {
+	if isRootActingFor(uid) {
+		_ = f.Chown(uid, -1)
+	}
+}
+
+func isRootActingFor(uid int) bool { return os.Geteuid() == 0 && uid > 0 }
 
 // makeDir creates a directory and its parents, if they are missing.
 func makeDir(dir string) error {
@@ -56,7 +68,9 @@ func makeDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	_ = os.Lchown(dir, userOf(parent), -1)
+	if uid := userOf(parent); isRootActingFor(uid) {
+		_ = os.Lchown(dir, uid, -1)
+	}
 	return nil
 }
 
