@@ -46,6 +46,8 @@ func TestMemberLogsThatItsCertificateLacksItsName(t *testing.T) {
 	}
 	right, wrong := loaded("a.test"), loaded("b.test")
 	wrongWith := func(change func(*tls.Config)) *tls.Config { c := fixed(wrong); change(c); return c }
+	// A callback may rely on the values of a real handshake, take a lock, or order a certificate.
+	called := func() error { t.Error("a callback was called without a handshake"); return errors.New("no handshake") }
 	zoned := certs.ForHosts("test", nil)
 	zoned.DNSNames = []string{"fe80::7%eth0"}
 	for name, tt := range map[string]struct {
@@ -68,13 +70,20 @@ func TestMemberLogsThatItsCertificateLacksItsName(t *testing.T) {
 		"ServerName":                     {tls: wrongWith(func(c *tls.Config) { c.ServerName = "b.test" })},
 		"no check of names":              {tls: wrongWith(func(c *tls.Config) { c.InsecureSkipVerify = true })},
 		"a check of its own": {tls: wrongWith(func(c *tls.Config) {
-			c.InsecureSkipVerify, c.VerifyConnection = true, func(tls.ConnectionState) error { return errors.New("no handshake") }
+			c.InsecureSkipVerify, c.VerifyConnection = true, func(tls.ConnectionState) error { return called() }
 		})},
 		"a second certificate": {tls: wrongWith(func(c *tls.Config) { c.Certificates = append(c.Certificates, fixed(right).Certificates...) })},
 		"GetCertificate":       {tls: wrongWith(func(c *tls.Config) { c.GetCertificate = right.GetCertificate })},
 		"GetConfigForClient":   {tls: wrongWith(func(c *tls.Config) { c.GetConfigForClient = right.GetConfigForClient })},
+		"a GetCertificate that needs a handshake": {tls: wrongWith(func(c *tls.Config) {
+			c.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return nil, called() }
+		})},
+		"a GetConfigForClient that needs a handshake": {tls: wrongWith(func(c *tls.Config) {
+			c.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return nil, called() }
+		})},
 		"a callback that needs a connection": {tls: wrongWith(func(c *tls.Config) {
-			c.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) { return nil, hello.Conn.Close() }
+			c.RootCAs, c.ClientCAs = nil, nil
+			c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) { return nil, hello.Conn.Close() }
 		})},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -37,6 +37,9 @@ func (h *Host) warnOfCertificateName() {
 
 // refusalOfName returns the error of a member with the same configuration that dials this host, if the name is the
 // cause. It returns nil if that is not known.
+//
+// A callback may rely on a real handshake, or order a certificate. So this uses callbacks only in a configuration like
+// that of package certs, whose GetConfigForClient is already called by authorities.
 func refusalOfName(c *tls.Config, host string) error {
 	defer func() { _ = recover() }() // a callback may need the values of a real handshake
 	if own := ownCertificate(c); c.ServerName != "" || own != nil && certname.Matches(own.chain[0], host) {
@@ -53,7 +56,7 @@ func refusalOfName(c *tls.Config, host string) error {
 	if !c.InsecureSkipVerify {
 		return chains[0][0].VerifyHostname(certname.WithoutZone(host))
 	}
-	if c.VerifyConnection != nil { // that of package certs checks names, and others may not
+	if c.VerifyConnection != nil && c.GetConfigForClient != nil { // that of package certs checks names, and others may not
 		err := c.VerifyConnection(tls.ConnectionState{ServerName: serverName, PeerCertificates: chains[0]})
 		if _, ofName := errors.AsType[x509.HostnameError](err); ofName {
 			return err
@@ -65,22 +68,19 @@ func refusalOfName(c *tls.Config, host string) error {
 // servedChains returns all certificates that a client may get, or nil if they are not known.
 func servedChains(c *tls.Config, hello *tls.ClientHelloInfo) (chains [][]*x509.Certificate) {
 	if c.GetConfigForClient != nil {
+		if cmp.Or(c.ClientCAs, c.RootCAs) != nil {
+			return nil
+		}
 		chosen, err := c.GetConfigForClient(hello)
 		if err != nil {
 			return nil
 		}
 		c = cmp.Or(chosen, c)
 	}
-	all := c.Certificates
 	if c.GetCertificate != nil {
-		chosen, err := c.GetCertificate(hello)
-		if err != nil {
-			return nil
-		} else if chosen != nil {
-			all = append([]tls.Certificate{*chosen}, all...)
-		}
+		return nil
 	}
-	for _, served := range all {
+	for _, served := range c.Certificates {
 		chain, err := x509.ParseCertificates(slices.Concat(served.Certificate...))
 		if err != nil || len(chain) == 0 {
 			return nil
