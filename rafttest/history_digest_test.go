@@ -1,8 +1,10 @@
 package rafttest_test
 
 import (
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"math/rand/v2"
 	"os"
@@ -137,6 +139,27 @@ func TestHistoryComparesRecordedDigests(t *testing.T) {
 			assert.Equal(t, tt.fails == "", failure == "", failure)
 		})
 	}
+}
+
+// sealed ends its digest with a CRC-32. All such digests have the same CRC-32 themselves.
+type sealed struct {
+	*purse
+	form string
+}
+
+func (s sealed) Digest() (func(replica.DigestWriter) error, error) {
+	data := fmt.Append(nil, s.form, s.Sum)
+	data = binary.LittleEndian.AppendUint32(data, crc32.ChecksumIEEE(data))
+	return func(w replica.DigestWriter) error { _, err := w.Write(data); return err }, nil
+}
+
+func TestHistoryComparesDigestsThatEndInAChecksum(t *testing.T) {
+	inForm := func(form string) release {
+		return releaseOf(rafttest.Machine[sealed, int, bool]{
+			New: func(string) sealed { return sealed{&purse{step: 1}, form} }, Command: func(r *rand.Rand) int { return r.IntN(9) },
+		})
+	}
+	assert.Contains(t, upgrade(t, inForm("old"), inForm("new")), changedDigest) // recording has replayed the old form
 }
 
 func TestHistoryExplainsAChangedDigest(t *testing.T) {
