@@ -95,8 +95,10 @@ func TestEqualStatesEndTheDivergence(t *testing.T) {
 				synctest.Wait()
 				c.machine(3).Total--
 				delay.Store(int64(test.delay))
-				require.Equal(t, "The states of the members are equal.", c.on(1).post("verify", admin.Change{}))
+				message := c.on(1).post("verify", admin.Change{})
+				require.NotContains(t, message, "diverged")
 				if test.delay < time.Second {
+					require.Equal(t, "The states of the members are equal.", message)
 					require.Equal(t, admin.OK, c.on(1).status().Level)
 				}
 				delay.Store(0)
@@ -142,4 +144,26 @@ func TestEqualStatesDoNotClearAMemberThatWasLeftOut(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Member 3 skips the comparison, which so ends before the restarted member has learned of the last one.
+func TestEqualStatesNameAMemberThatOnlyOthersKnowAsDiverged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := rafttest.NewCluster(t, 3, func(string) slowSum { return slowSum{newSum(""), new(atomic.Bool)} },
+			func(cfg *replica.Config) { cfg.Tick, cfg.Priority = 500*time.Millisecond, -int(cfg.ID) })
+		time.Sleep(100 * time.Second)
+		var third slowSum
+		require.NoError(t, c.Member(3).Read(t.Context(), func(s slowSum) { s.Total++; third = s }))
+		require.ErrorIs(t, c.Member(1).Verify(t.Context()), replica.ErrDiverged)
+		synctest.Wait()
+		third.slow.Store(true)
+		defer third.slow.Store(false)
+		for range 2 { // a member computes no more digests at a time
+			require.NoError(t, c.Member(1).Verify(t.Context()))
+		}
+		require.NoError(t, c.Member(2).Snapshot(t.Context()))
+		require.NoError(t, c.Stop(2))
+		require.Contains(t, client{t, admin.Handler(c.Start(2), withToken)}.post("verify", admin.Change{}),
+			"Member "+c.Address(3)+" may have been left out")
+	})
 }
