@@ -12,8 +12,8 @@ import (
 const reservedStop = "Permission to stop"
 
 // whyNoSpare continues the words "tolerates no failure". It returns "" if failed voters are the whole reason. fit
-// counts the others. The first report is that of the asked member.
-func whyNoSpare(spare, voters, fit int, reports ...replica.Status) string {
+// has the ids of the others. The first report is that of the asked member.
+func whyNoSpare(spare, voters int, fit []uint64, reports ...replica.Status) string {
 	switch {
 	case spare != 0:
 		return ""
@@ -21,16 +21,15 @@ func whyNoSpare(spare, voters, fit int, reports ...replica.Status) string {
 		return ", because it has only one voter"
 	case voters == 2:
 		return ", because it has only two voters"
-	case fit <= voters/2+1:
+	case len(fit) <= voters/2+1:
 		return ""
 	case strings.Contains(reports[0].Notice, reservedStop):
 		return ", because a member has reserved a stop"
 	}
 	for _, r := range reports {
 		members := roster(r.Members)
-		own, _ := members.byID(r.ID)
-		at := slices.IndexFunc(members, func(m replica.MemberStatus) bool { return m.ID != r.ID && m.Voter && !reachable(m) })
-		if own.Voter && at >= 0 {
+		at := slices.IndexFunc(members, func(m replica.MemberStatus) bool { return slices.Contains(fit, m.ID) && !reachable(m) })
+		if slices.Contains(fit, r.ID) && at >= 0 {
 			return fmt.Sprintf(", because member %s has no contact with member %s", members.name(r.ID), members.name(members[at].ID))
 		}
 	}
@@ -45,13 +44,13 @@ func whyNoSpareOnHost(spare int, statuses []replica.GroupStatus) string {
 		return ""
 	}
 	s := &statuses[at].Status
-	voters, fit := 0, 0
+	voters, fit := 0, []uint64{}
 	for _, m := range s.Members {
 		if m.Voter {
 			voters++
 		}
 		if m.Voter && answers(s, m) && !m.Unfit {
-			fit++
+			fit = append(fit, m.ID)
 		}
 	}
 	return whyNoSpare(spare, voters, fit, *s)

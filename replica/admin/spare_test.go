@@ -43,6 +43,8 @@ func TestStatusSaysWhyNoFailureIsTolerated(t *testing.T) {
 			"no further failure, because a member has reserved a stop", ""},
 		"two followers have no contact": {3, func(r *run) { r.delay.Store(int64(4 * time.Second)) },
 			"because member member-2 has no contact with member member-3", "or the membership is changing"},
+		"no contact, and a failed voter": {5, func(r *run) { r.Kill(5); r.delay.Store(int64(4 * time.Second)) },
+			"because member member-2 has no contact with member member-3", "or the membership is changing"},
 		"one of two connections": {3, func(r *run) { r.refuses.Store(true); _ = r.last.Load().(net.Conn).Close() },
 			"no failure, because a connection between two voters is missing, as just after a restart, or the membership is changing",
 			"tolerates 1 failure"}, // a host asks no others

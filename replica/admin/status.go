@@ -178,6 +178,7 @@ func (v *view) adviceAfterOlderCopy(s *Status) []string {
 // majority sorts the voters by what they lack.
 func (v *view) majority(members []Member) advice.Cluster {
 	c := advice.Cluster{Term: v.term, AtMost: new(v.spare())}
+	var fit []uint64
 	for _, m := range members {
 		known, _ := v.members.byID(uint64(m.ID))
 		const undecided = false // so a diverged member always counts
@@ -194,6 +195,8 @@ func (v *view) majority(members []Member) advice.Cluster {
 			c.Silent = append(c.Silent, name)
 		} else if v.judged(known.ID).Unfit {
 			c.Unfit = append(c.Unfit, name)
+		} else {
+			fit = append(fit, known.ID)
 		}
 		if m.State == StateSilent && phrase.OlderCopy.In(m.Problem) {
 			c.Older = append(c.Older, name)
@@ -201,7 +204,7 @@ func (v *view) majority(members []Member) advice.Cluster {
 			c.Recovered = append(c.Recovered, name)
 		}
 	}
-	c.Because = whyNoSpare(c.Spare(), c.Voters, c.Working()-len(c.Unfit), v.reports...)
+	c.Because = whyNoSpare(c.Spare(), c.Voters, fit, v.reports...)
 	c.Electing = v.electing() && c.Spare() >= 0
 	return c
 }
