@@ -37,7 +37,7 @@ groups:
         # Only a comparison with a replica.Digester finds this: set Config.VerifyEvery, or run "raftctl verify".
         expr: max by (job, group) (replica_diverged) > 0
         labels: {severity: page}
-        annotations: {summary: "The members of {{ $labels.job }} have different states: fix the state machine, and replace the diverged members"}
+        annotations: {summary: "The members of {{ $labels.job }} have different states or digests: run raftctl status before you replace a member"}
       - alert: ReplicaGroupsDiverged
         expr: max by (job) (replica_groups_diverged) > 0
         labels: {severity: page}
