@@ -173,7 +173,7 @@ func Verify(noun string, older []string, how string) []string {
 
 // A comparison needs a leader, and two members.
 const (
-	VerifyNow    = "Run “raftctl verify” before you replace or remove any member."
+	VerifyNow    = "Run “raftctl verify” before you replace or remove any member, and again after the repair."
 	VerifyLater  = "Run “raftctl verify” once the cluster has a leader and at least two running members."
 	VerifyGroups = "Run “raftctl verify --group N” for each group, once it has a leader and at least two running members."
 )
