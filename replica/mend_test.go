@@ -39,6 +39,8 @@ type rotting struct {
 	restoreErr error
 	// restoreTime is the duration of each Restore. It reads its input after half of that.
 	restoreTime atomic.Int64
+	// padding is the number of blanks that follow the count in a snapshot.
+	padding atomic.Int64
 }
 
 func (r *rotting) do(method string, f func()) error {
@@ -78,7 +80,11 @@ func (r *rotting) Snapshot() (func(io.Writer) error, error) {
 	var count int
 	err := r.do("Snapshot", func() { count = r.count })
 	return func(w io.Writer) error {
-		return errors.Join(json.NewEncoder(w).Encode(count), r.do("function", func() {}))
+		err := json.NewEncoder(w).Encode(count)
+		if n := r.padding.Load(); err == nil && n > 0 {
+			_, err = io.WriteString(w, strings.Repeat(" ", int(n)))
+		}
+		return errors.Join(err, r.do("function", func() {}))
 	}, err
 }
 

@@ -33,6 +33,18 @@ var ErrReplaced = errors.New("replica: the state of this member is being replace
 // ErrSnapshotNotStored says that the own disk has failed to take a received snapshot.
 var ErrSnapshotNotStored = errors.New("replica: cannot store a received snapshot")
 
+// NoRoomError says that a transfer has failed for lack of disk space.
+type NoRoomError struct {
+	Cause error
+	// Size is that of the snapshot file, or 0 if the transfer has failed before the sender named it.
+	Size int64
+}
+
+func (e *NoRoomError) Error() string { return e.Cause.Error() }
+
+// Unwrap returns the cause.
+func (e *NoRoomError) Unwrap() error { return e.Cause }
+
 // If err says that data in the log are damaged, ExplainLoss adds advice on what to do. `who` is the
 // word for the owner of the data: "member" or "host".
 func ExplainLoss(who string, err error) error {

@@ -36,6 +36,7 @@ func (e *Engine) SetFull(why error) {
 		} else if long {
 			g.snapshots.failure.forget()
 			g.restores.retry(e.now)
+			g.mending.roomWasMade(e.now)
 		}
 		e.touch(g)
 	}

@@ -313,9 +313,11 @@ func (s *snapshots) restartsFrom(shortOfRoom bool) uint64 {
 }
 
 // compact deletes the log and the snapshot files that are not needed any more.
-func (g *Group) compact() {
+func (g *Group) compact() { g.compactUpTo(g.snapshots.restartsFrom(g.isShortOfRoom())) }
+
+// compactUpTo is compact for a member that needs no snapshot before the one at this index.
+func (g *Group) compactUpTo(oldest uint64) {
 	s := &g.snapshots
-	oldest := s.restartsFrom(g.isShortOfRoom())
 	g.retention.cutLog(&g.node, s, oldest, g.retention.needsBefore(&g.node, oldest, &g.heard, g.hears))
 	if g.in(modeEnded) {
 		return

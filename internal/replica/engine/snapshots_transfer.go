@@ -80,8 +80,9 @@ func (s *snapshots) lacksFile(n *node, m *raftpb.Message) bool {
 func (s *snapshots) fetch(n *node, f *wire.Frame) (begun bool) {
 	meta := f.Message.Snapshot.GetMetadata()
 	backsOff := s.failure.kind == health.NoState && n.engine.now < s.failure.retryAt
+	repairs := f.Kind == wire.FrameState // only that frees the log of a damaged member
 	switch {
-	case n.engine.full != nil || backsOff:
+	case n.engine.full != nil && !repairs || backsOff:
 		return false // there is no room for the file, or there was none a moment ago
 	case s.hasWhole() && !n.mending.discards():
 		return false // the file needs the room of that one
@@ -126,6 +127,7 @@ func (e *Engine) Fetched(g *Group, wanted, info *SnapshotInfo, err error) {
 	f := g.snapshots.announced
 	g.snapshots.fetching, g.snapshots.announced = nil, nil
 	e.touch(g)
+	g.mending.transferEnded(err)
 	if err == nil || errors.Is(err, ErrSnapshotNotStored) {
 		g.snapshots.failure.tried(health.NoState, e.now, err)
 	}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"sync"
 
+	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/wire"
 )
@@ -18,17 +19,17 @@ const mostReceived = 64
 // fetch begins to receive a snapshot file. If an earlier transfer to the same group still runs,
 // fetch stops it.
 func (h *Host) fetch(w *Worker, e engine.FetchSnapshot) {
-	ctx, cancel := context.WithCancel(h.fetches.context(h.ctx))
+	ctx, cancel := context.WithCancelCause(h.fetches.context(h.ctx))
 	r := RunnerOf(e.Group)
 	former := r.fetch
 	if former != nil {
 		former.cancel()
 	}
 	done := make(chan struct{})
-	r.fetch = &fetching{cancel: cancel, done: done}
+	r.fetch = &fetching{cancel: func() { cancel(nil) }, done: done}
 	r.background.Go(func() {
 		defer close(done)
-		defer cancel()
+		defer cancel(nil)
 		if former != nil {
 			<-former.done // the former transfer may have the same file open
 		}
@@ -37,8 +38,18 @@ func (h *Host) fetch(w *Worker, e engine.FetchSnapshot) {
 			defer func() { <-h.receiving }()
 		case <-ctx.Done():
 		}
+		var size int64
 		dial := func(ctx context.Context, req *wire.SnapshotRequest) (net.Conn, *wire.Answer, error) {
-			return h.transport.DialSnapshot(ctx, e.From, e.Cluster, req)
+			conn, answer, err := h.transport.DialSnapshot(ctx, e.From, e.Cluster, req)
+			if err != nil || answer.Snapshot == nil {
+				return conn, answer, err
+			}
+			size = answer.Snapshot.Size
+			if h.log.Full() != nil && h.lacksRoomFor(r, size) { // votes and other groups need what is left
+				cancel(engine.ErrFull)
+				return nil, nil, errors.Join(engine.ErrFull, conn.Close())
+			}
+			return conn, answer, nil
 		}
 		r.dropLeftovers()
 		h.shrinkLog()
@@ -48,9 +59,26 @@ func (h *Host) fetch(w *Worker, e engine.FetchSnapshot) {
 		info, err := r.files.Fetch(ctx, e.Info, e.From, dial, h.logger)
 		if err != nil {
 			r.failedFetches.Add(1)
+			if h.log.Full() != nil { // the transfer may have begun after Kernel.dropParts
+				err = errors.Join(err, r.files.RemoveParts())
+			}
 		}
-		w.Fetched(e, info, err, errors.Is(context.Cause(ctx), engine.ErrFull))
+		w.Fetched(e, info, size, err, errors.Is(context.Cause(ctx), engine.ErrFull))
 	})
+}
+
+// lacksRoomFor reports whether the disk is known to be too full for a snapshot. A machine on disk may need as much
+// again, and its member would stop if Restore failed.
+func (h *Host) lacksRoomFor(r *Runner, bytes int64) bool {
+	files, measurable := h.identity.fs.(disk.Measurable)
+	if !measurable {
+		return false
+	}
+	if r.disk != nil {
+		bytes *= 2
+	}
+	free, size := files.Space(h.cfg.Dir)
+	return size > 0 && free < bytes
 }
 
 // fetches lets a host stop all transfers to its members at once.

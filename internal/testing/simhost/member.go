@@ -301,7 +301,7 @@ func (m *Member) Fetched(s *Snapshot, data []byte, err error) {
 	} else if err == nil {
 		info, err = m.receive(s.Info, data)
 	}
-	m.worker.Fetched(*s, info, err, m.fetchStopped)
+	m.worker.Fetched(*s, info, int64(len(data)), err, m.fetchStopped)
 }
 
 func (m *Member) receive(wanted *engine.SnapshotInfo, data []byte) (*engine.SnapshotInfo, error) {
