@@ -88,6 +88,8 @@ type Config struct {
 	MostSaving int
 	// LeastRetained is the least limit for the log that a leader keeps for a follower. 0 means the default.
 	LeastRetained int64
+	// MostTaken limits how much the log of a damaged member usually grows. 0 means the default.
+	MostTaken int64
 	// VerifyTicks is the time between two comparisons of a group's states, or 0 for none.
 	VerifyTicks uint64
 	// Clock returns the wall time, in Unix nanoseconds. Only comparisons use it.
@@ -108,6 +110,7 @@ type Config struct {
 // New returns an engine without groups.
 func New(cfg Config) *Engine {
 	cfg.LeastRetained = cmp.Or(cfg.LeastRetained, leastRetained)
+	cfg.MostTaken = cmp.Or(cfg.MostTaken, mostTaken)
 	e := &Engine{
 		cfg:       cfg,
 		self:      cfg.Self.ID,

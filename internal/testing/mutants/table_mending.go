@@ -42,4 +42,18 @@ var tableMending = []Mutant{
 		Old:      " || now.Term < w.offeredIn",
 		New:      " || false",
 	},
+	{
+		Number: "212a", Name: "damaged-majority-keeps-its-limit", File: "internal/replica/engine/mending.go",
+		Change:   "Damaged members refuse entries beyond their limit, even if the majority needs them and no snapshot is in sight.",
+		Expected: rules(Recovery),
+		Old:      "return !isNeeded(health.Signs.Unfit)",
+		New:      "return true",
+	},
+	{
+		Number: "212b", Name: "full-log-stops-the-repair", File: "internal/replica/engine/mending_search.go",
+		Change:   "A damaged member whose log is full asks for no snapshot, although only a snapshot can free that log.",
+		Expected: rules(Recovery),
+		Old:      "case e.own.Obstructed ||",
+		New:      "case e.full != nil ||",
+	},
 }

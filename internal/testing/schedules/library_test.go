@@ -210,4 +210,17 @@ var ofLibrary = []saved{
 304 lag 4 2 206
 449 late 4 4 170`,
 	},
+	{
+		name:     "a corrupt majority stores more than its limit",
+		undo:     replace("internal/replica/engine/mending.go", `!isNeeded(health.Signs.Unfit)`, `true`),
+		breaks:   mutants.Recovery,
+		schedule: `seed 5, 3 members, snapshots after 2000 bytes, corrupt members take 100 bytes`,
+	},
+	{
+		name:     "a corrupt member is repaired although its log is full",
+		onDisk:   true,
+		undo:     replace("internal/replica/engine/snapshots_transfer.go", `n.engine.full != nil && !repairs`, `n.engine.full != nil && (!repairs || true)`),
+		breaks:   mutants.Recovery,
+		schedule: `seed 5, 3 members, snapshots after 2000 bytes, corrupt members take 100 bytes`,
+	},
 }

@@ -3,6 +3,7 @@ package simhost
 import (
 	"errors"
 
+	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
 )
 
@@ -11,6 +12,15 @@ func (m *Member) ReportDamage() {
 	m.runner.ReportDamage(errors.New("a bit has flipped"))
 	m.observed.calls.Damage()
 	m.observed.floor = max(m.observed.floor, m.Seen().Index)
+}
+
+// SetFlawed is like replica.Member.ReportFlaw, for a cause that may pass. A flawed member gives its state to no other.
+func (m *Member) SetFlawed(flawed bool) {
+	var cause error
+	if flawed {
+		cause = errors.New("a block cannot be read")
+	}
+	m.worker.Event(func(e *engine.Engine) { e.StateFlawed(m.group, cause) })
 }
 
 // Damaged reports whether the member waits for a good state.

@@ -44,6 +44,8 @@ type Options struct {
 	Rests bool
 	// VerifyTicks is replica.Config.VerifyEvery, in ticks.
 	VerifyTicks uint64
+	// MostTaken takes the place of the 16 MiB by which the log of a damaged member usually grows, unless it is 0.
+	MostTaken int64
 	// Neighbour is a group that does not run, but has entries in the host's log. nil means none.
 	Neighbour *Neighbour
 	// SlowReads lets the caller perform a leader's reads of old entries: see Host.TakeFetches. Otherwise they take no time.
@@ -123,6 +125,7 @@ func Open(machines replicasim.Machines, o Options) (*Host, error) {
 		Workers: uint64(max(o.Workers, 1)), Contact: h.network.contact, Clock: h.clock.now,
 		MostSaving:    1, // one snapshot at a time, so that even the few simulated groups must queue
 		LeastRetained: 1, // so that the few simulated commands reach the limit
+		MostTaken:     o.MostTaken,
 		Checked:       true,
 	})
 	return h, nil

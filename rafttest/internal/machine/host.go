@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/raft/raft/internal/testing/simhost"
@@ -42,6 +43,8 @@ type machineHost struct {
 	reads                 []*slowRead // in progress
 	// leastWrite is the least number of steps for a write on a disk without a fault.
 	leastWrite int
+	// logIsCapped: the disk has no room for a further file of the log, but it has for a snapshot.
+	logIsCapped bool
 	// active: the host has work to do.
 	active bool
 }
@@ -74,6 +77,9 @@ func (h *machineHost) newDisk() {
 	h.fs.Fault = func(op memfs.Op) error {
 		if h.refuses(op) {
 			return errNoSnapshots
+		}
+		if h.logIsCapped && op.Kind == memfs.Write && isNewLogFile(op.Name) {
+			return syscall.ENOSPC
 		}
 		if h.powerIn < 0 {
 			return nil
@@ -113,7 +119,7 @@ func (r *machineRun) hostOptions(h *machineHost) simhost.Options {
 		ID: h.id, DirID: fmt.Sprintf("%s-%d-%d", r.name, h.id, h.lives), Address: r.address(h.id, h.port), Version: h.version,
 		Run: fmt.Sprint(h.lives), Program: h.lives, Priority: r.plan.priorityOf(h.id),
 		FS: h.fs, Many: !h.single, Workers: r.plan.workers(), Rests: r.plan.rests, Neighbour: &h.neighbour,
-		SlowReads: r.plan.slowReads,
+		SlowReads: r.plan.slowReads, MostTaken: r.plan.mostTaken,
 		Dial: func(address string) *simhost.Host {
 			if to := r.reach(h, address); to != nil {
 				to.active = true

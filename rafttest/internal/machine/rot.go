@@ -2,7 +2,11 @@ package machine
 
 import (
 	"math/rand/v2"
+	"path/filepath"
 	"slices"
+	"strings"
+
+	"github.com/raft/raft/internal/replica/wire"
 )
 
 // This file has the faults that damage the state of a member, but not its log. The member must mend itself.
@@ -17,9 +21,13 @@ var rotKinds = []string{eventRot, eventSpoil}
 // One of rotEvery seeds has a run with these faults.
 const rotEvery = 8
 
+// A damaged member reaches the limit of its log after at most so many commands, however small they are.
+const mostTakenCommands = 12
+
 // newRotPlan adds damage to the plan of a seed. It leaves out the events that could take the last good state away.
 func newRotPlan(seed uint64) *machinePlan {
 	p := newPlan(seed)
+	p.mostTaken = 1 + int64(p.noise(62)%(mostTakenCommands*wire.TagSize))
 	rng := rand.New(rand.NewPCG(seed, 61))
 	p.events = slices.DeleteFunc(p.events, func(e machineEvent) bool {
 		return slices.Contains([]string{eventWipe, eventDamage, eventImage, eventRevert, eventRemove, eventReplace, eventObserver}, e.what)
@@ -80,4 +88,72 @@ func (r *machineRun) rot(m *machineMember, e machineEvent) {
 	for _, name := range names {
 		m.host.fs.Truncate(name, bytesKept)
 	}
+}
+
+// checkDamagedMajority damages all voters but the leader, while no member can supply a snapshot. They must store more
+// than the limit of their logs. Then a snapshot is available, and must repair even a member whose log is full.
+func (r *machineRun) checkDamagedMajority(g *machineGroup) {
+	v := g.newest()
+	leader := g.member(v.Lead)
+	var damaged, flawed []*machineMember
+	for _, m := range g.members {
+		if m != leader && slices.Contains(v.Voters, m.host.id) {
+			damaged = append(damaged, m)
+		} else if g.has(m) {
+			flawed = append(flawed, m)
+		}
+	}
+	if len(damaged) == 0 {
+		return
+	}
+	setFlawed := func(is bool) {
+		for _, m := range flawed {
+			m.sim.SetFlawed(is)
+			m.host.active = true
+		}
+	}
+	setFlawed(true)
+	for _, m := range damaged {
+		m.sim.ReportDamage()
+		m.rotten, m.host.active = true, true
+	}
+	g.fetched = true
+	for range 1 + r.plan.mostTaken/wire.TagSize {
+		r.serveWhenThereIsRoom(leader, "commit a command while most members are corrupt, and none can supply a snapshot")
+	}
+	if r.failure == nil && r.plan.has(eventRestore) {
+		c := r.askFor(leader, machineEvent{what: eventRestore, other: firstProgramCommand - mostInBurst, length: noTimeout})
+		r.waitUntil(func() bool { return c.over }, "commit a restore while most members are corrupt")
+		if r.failure == nil && c.err != nil {
+			r.fail(Recovers, "%s on %v fails while most members are corrupt: %v", c.describe(), leader, c.err)
+		}
+	}
+
+	m := damaged[r.plan.noise(63)%uint64(len(damaged))]
+	r.capLog(m.host)
+	if r.failure != nil {
+		return
+	}
+	setFlawed(false)
+	r.waitUntil(func() bool { // the log may also be too full for the record of the snapshot
+		return !m.sim.Damaged() || strings.Contains(m.sim.Explain(), "MiB are free")
+	}, "repair a corrupt member whose log is full")
+	m.host.logIsCapped = false
+	r.waitUntil(func() bool { return !m.host.sim.Full() && r.atRest() }, "repair a corrupt majority")
+	r.serveWhenThereIsRoom(m, "serve a client of a repaired member")
+	r.waitUntil(r.atRest, "catch up after the repair of a corrupt majority")
+}
+
+// capLog lets another group fill the log of a host. The log may have so many spare files that it does not get full.
+func (r *machineRun) capLog(h *machineHost) {
+	const mostFills, fillBytes = 50, 20_000
+	h.logIsCapped = true
+	for i := 0; i < mostFills && r.failure == nil; i++ {
+		r.performEvent(machineEvent{what: eventFill, member: h.id, length: fillBytes})
+		r.step()
+	}
+}
+
+func isNewLogFile(name string) bool {
+	return filepath.Base(filepath.Dir(name)) == "log" && filepath.Ext(name) == ".new"
 }
