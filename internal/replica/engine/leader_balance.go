@@ -42,7 +42,7 @@ func (e *Engine) handOver(to *neighbour, most uint64) (handed uint64) {
 		// The next leader would lack the log that is held.
 		free := g.leader.isSelf && !g.retention.busy() && g.may(balanceLeaders) && g.rn.BasicStatus().LeadTransferee == raft.None
 		if free && g.members.IsVoter(to.id) && g.health.Choose(g.facts(), health.Wish{Relief: to.id}) == to.id {
-			if e.own.Load.Slower(to.Load) {
+			if e.own.HasSlowerDisk(&to.Host, e.now) {
 				g.giveUpForDisk(g.facts())
 			}
 			g.transfer(to.id)

@@ -142,6 +142,12 @@ func (h *Host) CompareDisks(own Load, now uint64) {
 	}
 }
 
+// HasSlowerDisk reports whether the disk of this host has been much slower than the other's for a while. A single
+// comparison says little: if all disks become slow at once, the hosts measure that at different times.
+func (h *Host) HasSlowerDisk(other *Host, now uint64) bool {
+	return h.Load.Slower(other.Load) && now >= other.equalUntil
+}
+
 // Surplus returns how many groups a host should hand over to another one:
 //   - all of them, if its disk has been much slower for a while;
 //   - otherwise a quarter of the difference, if it leads more groups. Half would be too many, because
@@ -155,7 +161,7 @@ func (h *Host) Surplus(other *Host, now uint64) uint64 {
 		return 0
 	case its.Write >= costlyWrite:
 		return 0
-	case own.Slower(its) && now >= other.equalUntil:
+	case h.HasSlowerDisk(other, now):
 		return own.Leads
 	case its.Slower(own) || own.Leads < its.Leads+2:
 		return 0

@@ -128,7 +128,7 @@ var tableHealth = []Mutant{
 		Number: "366c", Name: "balance-is-not-braked", File: "internal/replica/engine/leader_balance.go",
 		Change:   "A host with a slow disk always hands its groups over, although the next one gets the same.",
 		Expected: rules(HandoversEnd),
-		Old:      `if e.own.Load.Slower(to.Load) {`,
+		Old:      `if e.own.HasSlowerDisk(&to.Host, e.now) {`,
 		New:      `if false {`,
 	},
 	{

@@ -223,4 +223,14 @@ var ofLibrary = []saved{
 		breaks:   mutants.Recovery,
 		schedule: `seed 5, 3 members, snapshots after 2000 bytes, corrupt members take 100 bytes`,
 	},
+	{
+		name:   "a handover for the balance blames no disk if all have just become slow",
+		undo:   replace("internal/replica/engine/leader_balance.go", `e.own.HasSlowerDisk(&to.Host, e.now)`, `e.own.Load.Slower(to.Load)`),
+		breaks: mutants.NoFalseAlarm,
+		schedule: `seed 20270104000042, 3 members, snapshots after 2506 bytes, 3 groups, with lasting faults
+0 large 0 84 1000000 group 1
+1 try-stop 0 8 1000000 group 1
+2 mend 0 47 1000000 group 1
+3 slow-disks 1 68 1000000 group 2`,
+	},
 }
