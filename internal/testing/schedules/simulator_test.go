@@ -178,4 +178,13 @@ var ofSimulator = []saved{
 784 remove 1 1 0 group 1
 906 add 2 1 0 group 1`,
 	},
+	{
+		name:   "spoiling the snapshots of one group kills the commands of another",
+		undo:   replace("rafttest/internal/machine/plan.go", `eventMislist, eventSpoil)`, `eventMislist)`),
+		breaks: mutants.AppliedOnce,
+		schedule: `seed 20270104001165, 5 members, snapshots after 747 bytes, 3 groups, slow reads
+4004 stall 5 1 492
+4016 restore 5 12136 1000000 group 1
+4088 spoil 5 0 45 group 3`,
+	},
 }
