@@ -61,7 +61,7 @@ func ownWaits(m *boardMember) waitFunc {
 	return func(ctx context.Context, _ string, until func(*Board) bool) error { return m.Wait(ctx, until) }
 }
 
-func sharedWait(m *boardMember) waitFunc { return startPolls(m).Wait }
+func sharedWait(m *boardMember) waitFunc { return startPolls(context.Background(), m).Wait }
 
 // openBoards starts three members. The first one leads.
 func openBoards(b *testing.B) (members []*boardMember) {

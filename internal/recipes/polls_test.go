@@ -76,13 +76,14 @@ func (b *Board) Restore(r io.Reader) error {
 
 // Polls lets all long polls on one member share one call of Member.Wait.
 type Polls struct {
+	serving context.Context
 	member  *replica.Member[*Board, Set, bool]
 	mu      sync.Mutex
 	waiting map[string]map[chan bool]bool
 }
 
-func startPolls(member *replica.Member[*Board, Set, bool]) *Polls {
-	p := &Polls{member: member, waiting: map[string]map[chan bool]bool{}}
+func startPolls(serving context.Context, member *replica.Member[*Board, Set, bool]) *Polls {
+	p := &Polls{serving: serving, member: member, waiting: map[string]map[chan bool]bool{}}
 	go p.run()
 	return p
 }
@@ -120,6 +121,9 @@ func (p *Polls) wake(key string) {
 }
 
 func (p *Polls) Wait(ctx context.Context, key string, until func(*Board) bool) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(p.serving, cancel)()
 	for ctx.Err() == nil {
 		woken, done := make(chan bool), false
 		err := p.member.Read(ctx, func(b *Board) {
@@ -214,7 +218,7 @@ func withPolls(t *testing.T, test func(*testing.T, *boardCluster, *Polls)) {
 		c := rafttest.NewCluster(t, 3, newBoard, quiet, func(cfg *replica.Config) { cfg.SnapshotBytes = 4 << 10 })
 		require.NoError(t, c.Member(1).Lead(soon(t), 1))
 		do(t, c.Member(1), Set{"a", "1"})
-		polls := startPolls(c.Member(2))
+		polls := startPolls(t.Context(), c.Member(2))
 		time.Sleep(time.Second)
 		test(t, c, polls)
 	})
@@ -321,6 +325,32 @@ func TestPollsEndWithTheirMember(t *testing.T) {
 	}
 }
 
+// http.Server.Shutdown waits for all requests, and cancels none. The member is closed only after it.
+func TestPollsEndBeforeTheirMember(t *testing.T) {
+	for _, cutOff := range []bool{false, true} {
+		t.Run(fmt.Sprint("inside Read: ", cutOff), func(t *testing.T) {
+			withPolls(t, func(t *testing.T, c *boardCluster, other *Polls) {
+				serving, stop := context.WithCancel(t.Context())
+				polls := startPolls(serving, c.Member(2))
+				if cutOff {
+					c.CutOff(2)
+				}
+				early, staying := startPoll(t.Context(), polls, "a", "1"), startPoll(t.Context(), other, "a", "1")
+				early.requireWaits(t)
+				stop()
+				for _, p := range []*poll{early, startPoll(t.Context(), polls, "a", "1")} {
+					require.True(t, p.hasEnded())
+					assert.ErrorIs(t, p.err, context.Canceled)
+				}
+				assert.Zero(t, polls.keys())
+				c.Heal()
+				do(t, c.Member(2), Set{"a", "2"})
+				staying.requireValue(t, "2")
+			})
+		})
+	}
+}
+
 func TestPollOnALaggingMemberReturnsNoOlderValue(t *testing.T) {
 	withPolls(t, func(t *testing.T, c *boardCluster, polls *Polls) {
 		c.CutOff(2)
@@ -401,7 +431,7 @@ func TestPollsWorkAgainAfterAnErrorOfWait(t *testing.T) {
 		for i := range 100 {
 			do(t, leader, Set{"other", strings.Repeat("x", 100_000+i)})
 		}
-		polls := startPolls(full)
+		polls := startPolls(t.Context(), full)
 		_, err := nextValue(soon(t), polls, "a", "1")
 		require.ErrorIs(t, err, replica.ErrFull)
 		time.Sleep(10 * time.Second)
@@ -431,7 +461,7 @@ func TestPollsNoticeRestores(t *testing.T) {
 		s.save()
 		do(t, s.Member(1), Set{"a", "undone"})
 		do(t, s.Member(1), Set{"b", "undone"})
-		polls := startPolls(s.Member(2))
+		polls := startPolls(t.Context(), s.Member(2))
 		reverted, vanished := startPoll(t.Context(), polls, "a", "undone"), startPoll(t.Context(), polls, "b", "undone")
 		reverted.requireWaits(t)
 
@@ -439,7 +469,7 @@ func TestPollsNoticeRestores(t *testing.T) {
 		if s.event != sameCluster { // the clients come back to another member
 			require.True(t, reverted.hasEnded())
 			require.Error(t, reverted.err)
-			polls = startPolls(m)
+			polls = startPolls(t.Context(), m)
 			reverted, vanished = startPoll(t.Context(), polls, "a", "undone"), startPoll(t.Context(), polls, "b", "undone")
 		}
 		reverted.requireValue(t, "saved")
