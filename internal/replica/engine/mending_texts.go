@@ -51,21 +51,21 @@ func (m *mending) refusal() error {
 }
 
 // explain says what a damaged member waits for.
-func (m *mending) explain(n *node, s *snapshots) string {
-	return fmt.Sprintf("the state of this member is corrupt (%v), and %s", m.work.damage.Cause, m.work.outlook(n, s))
+func (m *mending) explain(n *node, s *snapshots, unsynced int) string {
+	return fmt.Sprintf("the state of this member is corrupt (%v), and %s", m.work.damage.Cause, m.work.outlook(n, s, unsynced))
 }
 
-func (w *mendWork) outlook(n *node, s *snapshots) string {
+func (w *mendWork) outlook(n *node, s *snapshots, unsynced int) string {
 	const wait = ": wait for the repair, and check this member's disk"
 	switch {
 	case w.file != nil && n.engine.full != nil && !n.engine.own.Obstructed: // the snapshot waits for any entries that the log has refused
-		return "it is restoring a snapshot from another member, but its disk is full: if this persists, " + s.adviseRoom(n, 0, w.file.Size)
+		return "it is restoring a snapshot from another member, but its disk is full: if this persists, " + s.adviseRoom(unsynced, 0, w.file.Size)
 	case w.restoring || w.file != nil:
 		return "it is restoring a snapshot from another member" + wait
 	case n.engine.own.Obstructed:
 		return "it cannot take a snapshot from another member while its log cannot grow"
 	case w.tooLarge != nil && s.fetching == nil && w.mayFindDonor(n):
-		return "it lacks the disk space for a snapshot from another member: " + s.adviseRoom(n, w.tooLarge.Size, w.tooLarge.Size)
+		return "it lacks the disk space for a snapshot from another member: " + s.adviseRoom(unsynced, w.tooLarge.Size, w.tooLarge.Size)
 	}
 	var reasons []string
 	for _, id := range n.others() {
@@ -87,9 +87,9 @@ func (w *mendWork) outlook(n *node, s *snapshots) string {
 // adviseRoom says how much disk space a repair needs: for the bytes to fetch, for the state if the machine restores it
 // to disk, for the entries that the log has refused, and for its next files. The text must not end with a remedy of
 // package health, or package admin would omit it as a repetition.
-func (s *snapshots) adviseRoom(n *node, toFetch, state int64) string {
+func (s *snapshots) adviseRoom(unsynced int, toFetch, state int64) string {
 	const mib = 1 << 20
-	bytes := toFetch + int64(n.group.writes.unsynced) + littleRoom
+	bytes := toFetch + int64(unsynced) + littleRoom
 	if s.persistent {
 		bytes += state
 	}
