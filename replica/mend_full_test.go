@@ -327,6 +327,36 @@ func TestMendThatLacksDiskSpaceKeepsTheClusterWritable(t *testing.T) {
 	})
 }
 
+// A database may be much larger than its snapshot. The twin is "crash in Restore" in TestMendAfterEachKindOfDamage.
+func TestMendWhoseRestoreLacksDiskSpaceKeepsItsVote(t *testing.T) {
+	tier.LongWithRace(t)
+	t.Parallel()
+	for name, restarts := range map[string]bool{"running": false, "after a restart": true} {
+		runInBubble(t, name, func(t *testing.T) {
+			c := newRotCluster(t, 3, noSnapshots)
+			c.flaw(1)
+			c.report(2, 3)
+			c.fillLogs(2, 3)
+			for _, id := range []uint64{2, 3} {
+				m := c.machines[id]
+				m.with(func() { m.restoreErr = syscall.ENOSPC })
+			}
+			c.Member(1).ReportFlaw(nil)
+			time.Sleep(10 * time.Second)
+			for _, id := range []uint64{2, 3} {
+				if restarts {
+					c.restart(id, func() {})
+				}
+				require.NoError(t, c.Member(id).Err())
+				c.unready(id, syscall.ENOSPC.Error())
+			}
+			require.NoError(t, c.Member(1).Read(within(t, time.Minute), func(*rotting) {}))
+			c.cure()
+			c.requireMended()
+		})
+	}
+}
+
 func TestMendWhileAnotherGroupHasFilledTheLog(t *testing.T) {
 	tier.LongWithRace(t)
 	t.Parallel()

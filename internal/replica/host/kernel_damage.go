@@ -47,7 +47,11 @@ func (r *Runner) open(ctx context.Context, cfg *engine.GroupConfig) error {
 		cfg.Snapshots, err = r.shedAtStart(cfg.Snapshots)
 	}
 	if errors.Is(err, raft.ErrDataLoss) && cfg.Log.Err() == nil {
-		return r.openDamaged(cfg, usable, err, "")
+		mark := ""
+		if mending != nil { // a restore has touched the state, so the machine must not resume
+			mark = markMending
+		}
+		return r.openDamaged(cfg, usable, err, mark)
 	}
 	return err
 }
@@ -133,7 +137,7 @@ func (r *Runner) askApplied() error {
 func (r *Runner) resumeRepair(ctx context.Context, info *engine.SnapshotInfo) error {
 	r.diskIndex = 0
 	if err := restoreSnapshot(ctx.Err, r.files, info, r.machine); err != nil {
-		return err
+		return stillDamaged(err)
 	}
 	r.index.Store(info.Index)
 	return r.endRepair()

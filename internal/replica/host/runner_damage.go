@@ -198,13 +198,22 @@ func (r *Runner) mend(info *engine.SnapshotInfo) error {
 		return err
 	}
 	if err := r.restore(info); err != nil {
-		return err
+		return stillDamaged(err)
 	}
 	if err := r.despiteShortage(r.endRepair); err != nil {
 		return err
 	}
 	r.swapDamage(d, nil, func(e *engine.Engine) { e.Mended(r.group, info.Index) })
 	return nil
+}
+
+// stillDamaged makes a restore that lacks disk space a failed repair, so that the member goes on voting and tries again.
+// Only such an attempt shows how much a machine needs.
+func stillDamaged(err error) error {
+	if oserr.NoRoom(err) {
+		return engine.AsDataLoss(err)
+	}
+	return err
 }
 
 const shortagePause = 250 * time.Millisecond

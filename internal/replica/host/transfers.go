@@ -68,7 +68,7 @@ func (h *Host) fetch(w *Worker, e engine.FetchSnapshot) {
 }
 
 // lacksRoomFor reports whether the disk is known to be too full for a snapshot. A machine on disk may need as much
-// again, and its member would stop if Restore failed.
+// again for Restore.
 func (h *Host) lacksRoomFor(r *Runner, bytes int64) bool {
 	files, measurable := h.identity.fs.(disk.Measurable)
 	if !measurable {
