@@ -104,8 +104,8 @@ func (p *pinned) pieceAt(at int64) io.Reader {
 	return bytes.NewReader(binary.LittleEndian.AppendUint32(header, p.sums[number])[skip:])
 }
 
-// openToServe opens a pinned snapshot, or else a file.
-func (d *Dir) openToServe(index, term uint64) (*File, error) {
+// OpenToServe opens a pinned snapshot, or else a file.
+func (d *Dir) OpenToServe(index, term uint64) (*File, error) {
 	d.mu.Lock()
 	pins := slices.Clone(d.pins)
 	d.mu.Unlock()

@@ -37,7 +37,7 @@ const (
 // Serve sends a snapshot file on conn, except for the part that the receiver already has. checks is
 // wire.Answer.Checked. The file has checksums too, but a wrong one there counts as damage to this member's disk.
 func (d *Dir) Serve(conn net.Conn, req *wire.SnapshotRequest, checks bool) error {
-	f, err := d.openToServe(req.Index, req.Term)
+	f, err := d.OpenToServe(req.Index, req.Term)
 	if err != nil {
 		return refuse(conn, req, err)
 	}

@@ -284,8 +284,7 @@ func (m *Member) Snapshot(s *Snapshot, other *Member) ([]byte, error) {
 	if !m.group.MayFetch(m.host.network.cfg.Greeter.Sender(g), g.Cluster) {
 		return nil, wire.ErrRefused
 	}
-	files := m.runner.Files()
-	f, err := files.Open(files.Name(s.Info.Index, s.Info.Term))
+	f, err := m.runner.Files().OpenToServe(s.Info.Index, s.Info.Term)
 	if err != nil {
 		return nil, err
 	}
