@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/ncruces/go-sqlite3 v0.38.0 // SQLite without cgo
-	github.com/raft/raft v0.0.0-20270104024052-e380c598c9fb
+	github.com/raft/raft v0.0.0-20270104111049-edba1f8e751a
 	github.com/stretchr/testify v1.12.1 // tests: assertions
 )
 
