@@ -64,6 +64,7 @@ func TestWatchCostIsLinearWhileAReadyWaits(t *testing.T) {
 							synctest.Wait()
 						}
 						rd := <-node.Ready()
+						synctest.Wait() // the node accepts the Ready only now, which allocates as much again
 						require.Len(t, rd.CommittedEntries, n)
 						require.GreaterOrEqual(t, len(rd.Entries)+len(rd.Messages), n)
 					}
