@@ -74,12 +74,19 @@ func TestRestoreOverwritesDifferentBadBlocks(t *testing.T) {
 
 					require.NoError(t, c.DB(1).Restore(soon(t), saved))
 					run(t, c.DB(1).SQL(), "INSERT INTO bulk VALUES (1)")
+					// Later, the first member that finds itself intact may offer a snapshot just before the others do.
+					if tt.overwritten {
+						require.Equal(t, "15", query(t, c.DB(2).SQL(), sumOfThree))
+						require.Zero(t, c.DB(2).Member().Metrics().SnapshotsReceived)
+					}
 					time.Sleep(untilFound)
 					for id := uint64(1); id <= 3; id++ {
 						require.Equal(t, "15", query(t, c.DB(id).SQL(), sumOfThree))
 						require.Empty(t, c.DB(id).Member().Status().Warnings)
 					}
-					require.Equal(t, tt.overwritten, c.DB(2).Member().Metrics().SnapshotsReceived == 0)
+					if !tt.overwritten {
+						require.NotZero(t, c.DB(2).Member().Metrics().SnapshotsReceived)
+					}
 					require.NoError(t, c.DB(1).Member().Verify(soon(t)))
 				})
 			})
