@@ -55,6 +55,7 @@ func TestTLSBetweenMembers(t *testing.T) {
 			c.addAndSettle(1, i+1)
 			if i == 0 {
 				c.stop(3)
+				time.Sleep(time.Second) // the leader keeps its log for a member that it has just heard
 			}
 		}
 		c.Start(3) // member 3 needs a snapshot
