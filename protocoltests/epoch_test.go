@@ -40,6 +40,15 @@ func TestEpochMayBeMissingInMessagesOfLeader(t *testing.T) {
 	}
 }
 
+// The leader has sent the snapshot before it removed the member, and added it again.
+func TestEpochOfSnapshotIsOld(t *testing.T) {
+	l := startMember(t, stored{log: []uint64{1}})
+	l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, Term: 1, Epoch: 3})
+	assert.ErrorIs(t, l.step(&raftpb.Message{Type: raftpb.MsgSnap, From: 2, Term: 1, Epoch: 2, Snapshot: snapshotOf(1, 5)}), raft.ErrMalformed)
+	assert.Empty(t, l.takeSent())
+	assert.Empty(t, l.snaps)
+}
+
 func TestEpochIsMissingInHeartbeatBeyondLog(t *testing.T) {
 	for epoch, want := range []error{raft.ErrDataLoss, raft.ErrDataLoss, raft.ErrMalformed} {
 		l := startJoiner(t)

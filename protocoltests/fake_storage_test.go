@@ -33,3 +33,31 @@ func (s *fakeStorage) Term(i uint64) (uint64, error)       { return s.OnTerm(i) 
 func (s *fakeStorage) FirstIndex() (uint64, error)         { return s.OnFirstIndex() }
 func (s *fakeStorage) LastIndex() (uint64, error)          { return s.OnLastIndex() }
 func (s *fakeStorage) Snapshot() (*raftpb.Snapshot, error) { return s.OnSnapshot() }
+
+// failRead makes the nth read of the log fail, and no other one. It returns the counter of the reads.
+func (s *fakeStorage) failRead(n int, err error) (reads *int) {
+	reads = new(0)
+	fails := func() bool {
+		*reads++
+		return *reads == n
+	}
+	s.OnEntries = func(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
+		if fails() {
+			return nil, err
+		}
+		return s.MemoryStorage.Entries(lo, hi, maxBytes)
+	}
+	s.OnTerm = func(i uint64) (uint64, error) {
+		if fails() {
+			return 0, err
+		}
+		return s.MemoryStorage.Term(i)
+	}
+	s.OnFirstIndex = func() (uint64, error) {
+		if fails() {
+			return 0, err
+		}
+		return s.MemoryStorage.FirstIndex()
+	}
+	return reads
+}

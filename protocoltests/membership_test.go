@@ -94,6 +94,13 @@ func TestMembershipUncommittedChangeIsFound(t *testing.T) {
 	}
 }
 
+func TestMembershipCompactedEntriesMayBeChanges(t *testing.T) {
+	l := startMember(t, stored{log: []uint64{1, 1, 1}, compacted: 2})
+	for index, want := range []bool{true, true, false, false} {
+		assert.Equal(t, want, corehooks.Of(l.RawNode).MayChangeAfter(uint64(index)), "after entry %d", index)
+	}
+}
+
 func TestMembershipJointNeedsBothMajorities(t *testing.T) {
 	// §6: "Agreement (for elections and entry commitment) requires separate majorities
 	// from both the old and new configurations."

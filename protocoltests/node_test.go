@@ -308,6 +308,49 @@ func TestNodeTransferTimeoutNamesReason(t *testing.T) {
 	})
 }
 
+// On a follower, only the next leader shows how a transfer has ended.
+func TestNodeTransferEnds(t *testing.T) {
+	heartbeat := func(from, term uint64) func(*raft.Node) {
+		return func(node *raft.Node) {
+			require.NoError(t, node.Step(context.Background(), &raftpb.Message{Type: raftpb.MsgHeartbeat, From: from, To: 1, Term: term}))
+		}
+	}
+	for name, tt := range map[string]struct {
+		event func(*raft.Node)
+		want  error
+	}{
+		"the target leads":     {heartbeat(3, 3), nil},
+		"another member leads": {heartbeat(4, 3), raft.ErrTransferFailed},
+		"the node stops":       {(*raft.Node).Stop, raft.ErrStopped},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				node, err := raft.RestartNode(&raft.Config{ID: 1, Storage: storageOf(t, &raftpb.HardState{Term: 2, Commit: 10}, []uint64{1, 2, 3, 4})})
+				require.NoError(t, err)
+				defer node.Stop()
+				heartbeat(2, 2)(node)
+				outcome := make(chan error, 1)
+				go func() { outcome <- node.TransferLeadership(t.Context(), 3) }()
+				synctest.Wait()
+				require.Empty(t, outcome)
+				tt.event(node)
+				require.ErrorIs(t, <-outcome, tt.want)
+			})
+		})
+	}
+}
+
+func TestNodeForgetsLeader(t *testing.T) {
+	node, err := raft.RestartNode(&raft.Config{ID: 1, Storage: storageOf(t, &raftpb.HardState{Term: 2, Commit: 10}, []uint64{1, 2, 3})})
+	require.NoError(t, err)
+	defer node.Stop()
+	require.NoError(t, node.Step(t.Context(), &raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, To: 1, Term: 2}))
+	require.EqualValues(t, 2, node.Status().Lead)
+	require.NoError(t, node.ForgetLeader(t.Context()))
+	require.Zero(t, node.Status().Lead)
+	require.ErrorIs(t, node.Step(t.Context(), &raftpb.Message{Type: raftpb.MsgHup}), raft.ErrStepLocalMsg)
+}
+
 // A read must not use an expired lease, even if the node has been too busy to process its ticks.
 func TestNodeLeaseEndsWhileNodeIsBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

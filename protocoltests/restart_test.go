@@ -127,6 +127,28 @@ func TestRestartThenBootstrapAfterInterruptedWrite(t *testing.T) {
 	}
 }
 
+func TestRestartThenBootstrapCompletesOnlyTheSamePeers(t *testing.T) {
+	for name, tt := range map[string]struct {
+		peers []raft.Peer
+		want  error
+	}{
+		"the same peers":           {[]raft.Peer{{ID: 1}, {ID: 2}, {ID: 3}}, nil},
+		"another peer":             {[]raft.Peer{{ID: 1}, {ID: 3}, {ID: 4}}, raft.ErrConfig},
+		"fewer peers than entries": {[]raft.Peer{{ID: 1}}, raft.ErrConfig},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := startJoiner(t)
+			require.NoError(t, l.Bootstrap([]raft.Peer{{ID: 1}, {ID: 2}, {ID: 3}}))
+			rd, err := l.Ready()
+			require.NoError(t, err)
+			require.NoError(t, l.disk.Append(rd.Entries[:2]))
+			l.restart()
+			require.ErrorIs(t, l.Bootstrap(tt.peers), tt.want)
+			require.Equal(t, tt.want == nil, l.Status().Commit > 0)
+		})
+	}
+}
+
 func TestRestartBootstrapAfterStep(t *testing.T) {
 	for term := uint64(1); term <= 2; term++ {
 		rn, err := raft.NewRawNode(&raft.Config{ID: 1, Storage: raft.NewMemoryStorage()})

@@ -268,3 +268,16 @@ func TestSnapshotIsNotSentToSilentMember(t *testing.T) {
 		l.receive(&raftpb.Message{Type: raftpb.MsgAppResp, From: 2, Term: 3, Index: 6, Reject: true})...)
 	assert.Contains(t, sent, snapshotSent, "the snapshot is sent when the member answers again")
 }
+
+// The caller sends these messages after the writes that it knows of. So it must know of the snapshot first.
+func TestSnapshotIsAcknowledgedEarlyOnlyAfterItsReady(t *testing.T) {
+	l := startMember(t, stored{log: []uint64{1, 1, 1, 1, 1, 1}})
+	l.slow = true
+	l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, Term: 2})
+	require.NoError(t, l.step(&raftpb.Message{Type: raftpb.MsgSnap, From: 2, Term: 2, Snapshot: snapshotOf(2, 5)}))
+	require.Empty(t, l.TakeAcks())
+	l.handle()
+	acks := l.TakeAcks()
+	require.Len(t, acks, 1)
+	require.Equal(t, "1->2 MsgAppResp term:2 index:5", raftpb.DescribeMessage(acks[0]))
+}

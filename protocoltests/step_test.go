@@ -342,3 +342,27 @@ func TestStepTable(t *testing.T) {
 	}
 	require.Empty(t, want, "unknown roles or messages in the table")
 }
+
+func TestStepRefusesMalformedMessages(t *testing.T) {
+	withoutVoters := snapshotOf(1, 5)
+	withoutVoters.Metadata.ConfState = nil
+	for says, m := range map[string]*raftpb.Message{
+		"a proposed entry is nil":     {Type: raftpb.MsgProp, Entries: []*raftpb.Entry{nil}},
+		"has the unknown type 7":      {Type: raftpb.MsgProp, Entries: []*raftpb.Entry{{Type: 7}}},
+		"must have no entries":        {Type: raftpb.MsgApp, Term: 1, Index: 1, LogTerm: 1, FollowerCommit: true, Entries: entries(2, 1)},
+		"LogTerm (1) must equal Term": {Type: raftpb.MsgApp, Term: 2, Index: 1, LogTerm: 1, FollowerCommit: true},
+		"ConfState has no voters":     {Type: raftpb.MsgSnap, Term: 1, Snapshot: withoutVoters},
+	} {
+		t.Run(says, func(t *testing.T) {
+			l := startMember(t, stored{log: []uint64{1}, config: followerCommit})
+			l.handle()
+			m.From = 2
+			before := l.BasicStatus()
+			err := l.Step(m)
+			require.ErrorIs(t, err, raft.ErrMalformed)
+			require.ErrorContains(t, err, says)
+			require.Empty(t, l.takeSent())
+			require.Equal(t, before, l.BasicStatus())
+		})
+	}
+}

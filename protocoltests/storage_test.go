@@ -97,6 +97,61 @@ func TestStorageErrorStopsMember(t *testing.T) {
 	}
 }
 
+// Each case runs once for each of its reads of the storage, and only that read fails. The member must not go on with
+// a guess, such as that the entries differ, or that no membership change is pending.
+func TestStorageErrorInAnyReadStopsMember(t *testing.T) {
+	log := []uint64{1, 2, 3, 4, 5}
+	receive := func(msgs ...*raftpb.Message) func(*testMember) {
+		return func(l *testMember) {
+			for _, m := range msgs {
+				m.From, m.To, m.Term = 2, 1, 6
+				_ = l.Step(m)
+			}
+		}
+	}
+	campaign := func(l *testMember) { _ = l.Campaign() }
+	become := func(role raft.StateType) func(*testMember) { return func(l *testMember) { l.become(role) } }
+	rejection := func(index, hint uint64) *raftpb.Message {
+		return &raftpb.Message{Type: raftpb.MsgAppResp, Index: index, Reject: true, RejectHint: hint, LogTerm: hint}
+	}
+	for name, tt := range map[string]struct {
+		stored
+		before, call func(*testMember)
+	}{
+		"an append that conflicts": {stored{log: log}, nil,
+			receive(&raftpb.Message{Type: raftpb.MsgApp, Index: 1, LogTerm: 1, Entries: entries(2, 2, 6)})},
+		"an append that is rejected": {stored{log: log}, nil, receive(&raftpb.Message{Type: raftpb.MsgApp, Index: 3, LogTerm: 2})},
+		"a snapshot":                 {stored{log: log}, nil, receive(&raftpb.Message{Type: raftpb.MsgSnap, Snapshot: snapshotOf(2, 2)})},
+		"a permit": {stored{log: log, config: followerCommit}, nil,
+			receive(&raftpb.Message{Type: raftpb.MsgApp, Index: 2, LogTerm: 6, FollowerCommit: true})},
+		"a vote request with a commit index": {stored{log: log}, nil,
+			receive(&raftpb.Message{Type: raftpb.MsgVote, Index: 5, LogTerm: 5, Commit: 2, RejectHint: 2})},
+		"a campaign before entries are applied": {stored{log: log, commit: 3}, nil, campaign},
+		"the deciding vote":                     {stored{log: log}, become(raft.StateCandidate), receive(&raftpb.Message{Type: raftpb.MsgVoteResp})},
+		"the first commit":                      {stored{log: log}, become(raft.StateLeader), receive(&raftpb.Message{Type: raftpb.MsgAppResp, Index: 6})},
+		"repeated rejections":                   {stored{log: log}, become(raft.StateLeader), receive(rejection(5, 3), rejection(3, 1))},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for failing := 1; ; failing++ {
+				l := startMember(t, tt.stored)
+				s := fake(l.disk)
+				l.conf.Storage = s
+				l.restart()
+				if tt.before != nil {
+					tt.before(l)
+				}
+				reads := s.failRead(failing, errors.New("the disk is broken"))
+				tt.call(l)
+				if *reads < failing {
+					require.Greater(t, failing, 1, "the call reads nothing")
+					return
+				}
+				requireStopped(t, l.RawNode, "the disk is broken")
+			}
+		})
+	}
+}
+
 // requireStopped checks that the member has stopped: its methods return the fatal error.
 func requireStopped(t *testing.T, rn *raft.RawNode, want string) {
 	t.Helper()

@@ -152,6 +152,8 @@ func TestMissingChanges(t *testing.T) {
 		{"a joint change and its end are applied", three, replaced, -1},
 		{"not added yet, and a later update", one, changes{auto(add(2)), auto(update(1))}, 0},
 		{"not added yet, and a learner that was added and removed later", one, changes{auto(add(2)), auto(learn(3)), auto(remove(3))}, 0},
+		{"not made a learner yet, and a later update", three, changes{auto(learn(3)), auto(update(1))}, 0},
+		{"made a learner, after a missing change", learns, changes{auto(add(4)), auto(learn(3))}, 0},
 		{"added and removed, and a later refused removal", one, changes{auto(add(2)), auto(remove(2)), auto(remove(1))}, -1},
 		{"removed and added again", one, changes{
 			auto(remove(1), add(4)), auto(), auto(remove(4)), auto(add(1)), auto(remove(5)),
