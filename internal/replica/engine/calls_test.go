@@ -63,6 +63,14 @@ func TestCallsOfEarlierTermsAreProposedAgain(t *testing.T) {
 	assert.Same(t, current, q.take(wire.Tag{Origin: 1, Seq: 11}))
 }
 
+func TestCallIsTakenOnce(t *testing.T) {
+	first, second := proposedCall(3), proposedCall(3)
+	q := calls{self: 1, first: 10, proposed: []*Call{first, second}, unsettled: 2}
+	require.Same(t, second, q.take(wire.Tag{Origin: 1, Seq: 11}))
+	require.Nil(t, q.take(wire.Tag{Origin: 1, Seq: 11}))
+	require.Equal(t, 1, q.unsettled)
+}
+
 func TestCallAfterAbandonedCallIsOldest(t *testing.T) {
 	abandoned, current := proposedCall(3), proposedCall(4)
 	_ = abandoned.Abandon(context.Canceled)

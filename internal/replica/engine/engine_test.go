@@ -88,11 +88,7 @@ func startEngineMember(t *testing.T, members map[uint64]string, recorded *belong
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = log.Close() })
 	m := &engineMember{t: t, log: log, engine: testEngine()}
-	logger := slog.New(slog.NewTextHandler(t.Output(), nil))
-	m.g, err = NewGroup(GroupConfig{
-		Self: 1, Log: log.Group(0), Interval: 1 << 40, Random: rand.New(rand.NewPCG(1, 2)), Runner: m, Logger: logger, CoreLogger: logger,
-	})
-	require.NoError(t, err)
+	m.g = m.newGroup(0)
 	if recorded != nil {
 		var b raftlog.Batch
 		require.NoError(t, addRecord(&b, log.Group(0), &belonging.Record{Lineage: *recorded}))
@@ -100,6 +96,15 @@ func startEngineMember(t *testing.T, members map[uint64]string, recorded *belong
 	}
 	m.event(func(e *Engine) { e.Admit(m.g, belonging.Entrance{Members: members}) })
 	return m
+}
+
+func (m *engineMember) newGroup(id uint64) *Group {
+	logger := slog.New(slog.NewTextHandler(m.t.Output(), nil))
+	g, err := NewGroup(GroupConfig{
+		Self: 1, Log: m.log.Group(id), Interval: 1 << 40, Random: rand.New(rand.NewPCG(1, 2)), Runner: m, Logger: logger, CoreLogger: logger,
+	})
+	require.NoError(m.t, err)
+	return g
 }
 
 func (m *engineMember) event(f func(*Engine)) { m.in.Events = append(m.in.Events, f) }
@@ -224,6 +229,23 @@ func TestCallBeforeUnreadableChangeEnds(t *testing.T) {
 	m.settle()
 	require.Error(t, m.g.err)
 	require.Len(t, c.Done, 1, "the caller must get an answer")
+}
+
+// All members skip such a change, so they keep equal configurations.
+func TestInvalidCommittedChangeIsSkipped(t *testing.T) {
+	m := newEngineMember(t)
+	removeAll, err := proto.Marshal(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{
+		{Type: raftpb.ConfChangeRemoveNode, NodeId: 1}, {Type: raftpb.ConfChangeRemoveNode, NodeId: 2},
+	}})
+	require.NoError(t, err)
+	before := m.g.members
+	m.receive(&raftpb.Message{Type: raftpb.MsgApp, Index: 2, LogTerm: 1, Commit: 3, Entries: []*raftpb.Entry{
+		{Term: 5, Index: 3, Type: raftpb.EntryConfChangeV2, Data: removeAll},
+	}})
+	m.append(4)
+	require.NoError(t, m.g.err)
+	require.Same(t, before, m.g.members)
+	require.EqualValues(t, 1, m.commands)
 }
 
 // A leader must not hand over to a silent member. The handover would time out, and the leader would

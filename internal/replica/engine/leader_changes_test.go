@@ -59,6 +59,9 @@ func TestMembershipLeaderRefusesInvalidChanges(t *testing.T) {
 			assert.Equal(t, tt.want, m.g.judge(change.change))
 		})
 	}
+	unreadable := belonging.Change(add, 2, belonging.ChangeDetails{})
+	unreadable.Context = append(make([]byte, wire.TagSize), '[')
+	assert.Equal(t, refusedIllegal, m.g.judge(unreadable), "in the log, it would stop all members")
 }
 
 // A follower may apply a change before the leader does, and its caller may then ask for the next one.

@@ -24,3 +24,24 @@ func TestMendingSnapshotWaitsForTheTermOfItsSender(t *testing.T) {
 		require.Equal(t, taken, rn.BasicStatus().Commit == 9, "in term %d", term)
 	}
 }
+
+// Otherwise the repair would wait for a file that the leader's has replaced on the disk.
+func TestMendingGivesUpAFileThatIsReplaced(t *testing.T) {
+	for name, replaced := range map[string]bool{"replaced": true, "still there": false} {
+		t.Run(name, func(t *testing.T) {
+			m := servingFollower(t)
+			enterMending(m)
+			m.settle()
+			w := &m.g.mending.work.search
+			w.donor, w.offeredIn, w.file = 2, 6, &SnapshotInfo{Index: 9, Term: 5, Members: m.g.members}
+			m.g.snapshots.received = w.file
+			if replaced {
+				m.g.snapshots.received = &SnapshotInfo{Index: 12, Term: 5, Members: m.g.members}
+			}
+			m.event(func(*Engine) { m.g.mending.seek(&m.g.node, &m.g.snapshots) })
+			m.step()
+			require.Equal(t, replaced, w.file == nil)
+			require.Equal(t, replaced, w.donor == raft.None)
+		})
+	}
+}
