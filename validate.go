@@ -45,8 +45,6 @@ func (r *raft) impossible(m *raftpb.Message) error {
 // checkMessage rejects messages that break the protocol, so that no peer can trigger an assertion.
 func (r *raft) checkMessage(m *raftpb.Message) error {
 	switch {
-	case m == nil:
-		return malformed(m, "the message is nil")
 	case m.To != r.id && m.To != None:
 		return ignored(m, fmt.Sprintf("addressed to member %d, but this is member %d", m.To, r.id),
 			"check the transport's addresses")

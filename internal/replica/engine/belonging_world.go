@@ -27,9 +27,6 @@ func (w *world) Claim() belonging.Claim              { return w.engine.remotes.c
 func (w *world) MembersMayChange() bool { return corehooks.Of(w.rn).MayChangeAfter(w.applying.index) }
 
 func (w *world) Ticks(seconds int) uint64 {
-	if w.engine.cfg.Tick == 0 {
-		return 0
-	}
 	return uint64(time.Duration(seconds) * time.Second / w.engine.cfg.Tick)
 }
 
