@@ -47,11 +47,13 @@ func (s site) run(loads ...workload.Load) func(*testing.T) workload.Tally {
 	}
 }
 
-func TestRareSlowCommitsFailNoTransactions(t *testing.T) {
+func TestSlowCommitsFailNoTransactions(t *testing.T) {
 	tier.LongWithRace(t)
-	s, l := drawSite(17985951660052)
-	got := workload.With(t, s.run(l))
-	assert.EqualValues(t, 100, got.Served(), "%v", got)
+	for name, seed := range map[string]uint64{"rare ones": 17985951660052, "all, with no command alone in its batch": 17990671930057} {
+		s, l := drawSite(seed)
+		got := workload.With(t, s.run(l))
+		assert.EqualValues(t, 100, got.Served(), "%s: %v", name, got)
+	}
 }
 
 func TestJudgeAdmissionHarmsNoTransactions(t *testing.T) {

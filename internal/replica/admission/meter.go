@@ -24,6 +24,8 @@ type Cost struct {
 	Batch int
 	// Measured counts the commands so far, up to manyCommands.
 	Measured int
+	// PauseIsStale is set if Commit has become so long that Pause must be measured again.
+	PauseIsStale bool
 }
 
 // likely is for decisions that do harm with an error in either direction.
@@ -41,6 +43,8 @@ type Meter struct {
 	work sample
 	// fixedCommit is the time of a Commit with at most one command, and reads the usual wait for read functions.
 	fixedCommit, reads time.Duration
+	// longCommits counts the batches in a row whose Commit alone has taken as long as a window.
+	longCommits atomic.Int64
 
 	mean, low, last, pause, batch, measured atomic.Int64
 	recent                                  atomic.Int64 // less unknownCost
@@ -50,6 +54,11 @@ type Meter struct {
 func (m *Meter) Note(b Batch) {
 	if b.Commands <= 1 || b.Commit < m.fixedCommit {
 		m.fixedCommit = max(b.Commit, m.fixedCommit*7/8)
+	}
+	if b.Commands > 1 && b.Commit > patientPlenty+windowPauses*m.fixedCommit {
+		m.longCommits.Add(1)
+	} else {
+		m.longCommits.Store(0)
 	}
 	m.reads += (b.Reads - m.reads) / 4
 	m.pause.Store(int64(m.reads + m.fixedCommit))
@@ -74,5 +83,6 @@ func (m *Meter) Cost() Cost {
 		Mean: time.Duration(m.mean.Load()), Low: time.Duration(m.low.Load()),
 		Recent: unknownCost + time.Duration(m.recent.Load()), Last: time.Duration(m.last.Load()),
 		Pause: time.Duration(m.pause.Load()), Batch: int(m.batch.Load()), Measured: int(m.measured.Load()),
+		PauseIsStale: m.longCommits.Load() >= dearBatches,
 	}
 }

@@ -53,3 +53,27 @@ func TestBatchEndsBeforeADeadline(t *testing.T) {
 		assert.Equal(t, test.want, got, name)
 	}
 }
+
+// The batches of a disk that has become slow look like those of commands that do their work in Commit.
+func TestBatchOfOneTellsASlowDiskFromDearCommands(t *testing.T) {
+	for name, test := range map[string]struct {
+		fixed, each, pause time.Duration
+		singles            int
+	}{
+		"a slow disk":           {300 * ms, 0, 300 * ms, 1},
+		"dear commands":         {0, 3 * ms, 3 * ms, 10},
+		"too quick to hold any": {100 * ms, 0, 0, 0},
+	} {
+		var m Meter
+		singles := 0
+		for range 40 {
+			n := m.Cost().BatchSize(100, func(int) time.Duration { return 0 })
+			m.Note(Batch{Commands: n, Commit: test.fixed + times(n, test.each)})
+			if n == 1 {
+				singles++
+			}
+		}
+		assert.Equal(t, test.pause, m.Cost().Pause, name)
+		assert.Equal(t, test.singles, singles, name)
+	}
+}
