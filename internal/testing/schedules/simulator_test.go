@@ -187,4 +187,15 @@ var ofSimulator = []saved{
 4016 restore 5 12136 1000000 group 1
 4088 spoil 5 0 45 group 3`,
 	},
+	{
+		name:   "a state machine has work for three seconds in a load peak",
+		undo:   replace("internal/testing/simhost/member.go", `m.observed.cost > 0 || len(m.later) > 0`, `false`),
+		breaks: mutants.NoFalseAlarm,
+		schedule: `seed 20270104200457, 5 members, snapshots after 1383 bytes, idle groups rest, with lasting faults
+0 large 2 40 1000000
+1 far 3 8 1000000
+2 try-add 0 60 1000000
+4 try-roll 0 42 1000000
+5 try-peak 5 14 1000000`,
+	},
 }

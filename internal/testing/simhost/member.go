@@ -111,6 +111,8 @@ type Member struct {
 	mustRun bool            // the runner has tasks
 	given   []*raftpb.Entry // the entries in the runner's tasks
 	tidy    []tidyJob
+	// later are tasks that the runner has not got yet. See submit.
+	later []engine.Task
 
 	handed  []Entry
 	applied uint64
@@ -128,8 +130,17 @@ type Member struct {
 	release   func() // lets the group be started again
 }
 
-// submit gives a task to the runner.
+// submit queues a task. While commands take time, the runner gets one task at a time. It reports its tasks as
+// done at once, so a long queue would first hide its work from admission, and then look like a stall.
 func (m *Member) submit(t engine.Task) {
+	if m.mustRun && (m.observed.cost > 0 || len(m.later) > 0) {
+		m.later = append(m.later, t)
+		return
+	}
+	m.give(t)
+}
+
+func (m *Member) give(t engine.Task) {
 	m.given = append(m.given, t.Entries...)
 	if a := t.Assemble; a != nil {
 		// The last piece counts as given. After a crash, the member may start from the file, and never apply that entry.
@@ -164,13 +175,25 @@ func (m *Member) Run(k Kind) error {
 		m.observed.perform(&job)
 		return nil
 	}
+	m.runTasks()
+	for len(m.later) > 0 {
+		m.give(m.later[0])
+		m.later = m.later[1:]
+		if m.IsBusy() {
+			break
+		}
+		m.runTasks()
+	}
+	return nil
+}
+
+func (m *Member) runTasks() {
 	m.mustRun = false
 	damaged := m.Damaged()
 	m.runner.Run()
 	if m.err == nil { // otherwise the runner was stopped, and has only failed the calls
 		m.noteHanded(damaged || m.Damaged())
 	}
-	return nil
 }
 
 // noteHanded records the entries that the state machine was given. For each command, it records
@@ -188,9 +211,12 @@ func (m *Member) noteHanded(damaged bool) {
 			entry.Ran, entry.Result, ran = true, m.machine.Value(ran[0].result), ran[1:]
 		}
 		m.handed = append(m.handed, entry)
+		m.applied = e.Index
 	}
 	m.given, m.observed.ran = m.given[:0], m.observed.ran[:0]
-	m.applied = m.group.Handed()
+	if len(m.later) == 0 {
+		m.applied = m.group.Handed()
+	}
 }
 
 // Handed returns the entries that the state machine was given since the last call.

@@ -14,7 +14,7 @@ import (
 const (
 	// In a peak of peakSteps, a command takes costSteps, and its client waits for deadlineSteps.
 	peakSteps, costSteps, deadlineSteps = 80 * stepsPerTick, 3, 40 * stepsPerTick
-	// Members fill the log up to the deadline before they refuse. A simulated machine reports a batch when it begins, and so
+	// Members fill the log up to the deadline before they refuse. A simulated machine reports a task when it begins, and so
 	// hides that much work from them. The tests of package admission have tighter limits.
 	mostLate = deadlineSteps / costSteps
 	// A job must have one leader for jobSteps. At most mostJobLeaders may begin it.
