@@ -108,6 +108,8 @@ func TestMembershipRepeatedRemove(t *testing.T) {
 		for range 2 {
 			require.NoError(t, c.Member(3).Remove(ctx, 3), "a member removes itself")
 		}
+		require.ErrorIs(t, c.ended(3), replica.ErrRemoved)
+		require.ErrorIs(t, c.ended(4), replica.ErrRemoved)
 	})
 }
 
