@@ -47,6 +47,7 @@ func TestLeaderHandsOverBeforeItsRemoval(t *testing.T) {
 		require.NoError(t, c.Member(2).Lead(ctx, 1))
 		require.NoError(t, c.Member(2).Remove(ctx, 1))
 		assert.Contains(t, []uint64{2, 3}, c.Member(2).Status().Leader, "not the removed one, and without an election")
+		require.ErrorIs(t, c.ended(1), replica.ErrRemoved)
 	})
 }
 

@@ -179,6 +179,7 @@ func TestDiskFullMemberIsReplaced(t *testing.T) {
 		ctx := within(t, 20*time.Second)
 		require.NoError(t, c.Member(1).Replace(ctx, 3, 4, c.join(4)))
 		require.NoError(t, c.Member(4).Read(ctx, func(c Counters) { require.NotEmpty(t, c) }))
+		require.ErrorIs(t, c.ended(3), replica.ErrRemoved)
 	})
 }
 
