@@ -198,4 +198,14 @@ var ofSimulator = []saved{
 4 try-roll 0 42 1000000
 5 try-peak 5 14 1000000`,
 	},
+	{
+		name:   "a cluster bootstraps after the faults, beside a new member that has lost its disk",
+		undo:   replace("rafttest/internal/machine/losses.go", `	r.settleStranded()`, ``),
+		breaks: mutants.TrueStatus,
+		schedule: `seed 20270104310792, 2 members, snapshots after 2301 bytes, from an earlier version, slow reads
+42 joiners 1 4 4
+50 wipe 7 6 5
+60 upgrade 1 5 14
+104 read 3 1 77`,
+	},
 }

@@ -20,7 +20,7 @@ type machineGroup struct {
 	fetched  bool // a member has received a snapshot
 	// cutAt is the highest index up to which a damaged member may have cut its log.
 	cutAt uint64
-	// doomed: a member has seen a configuration in which the lost members leave no majority.
+	// doomed: a member has seen a configuration in which the lost members leave no majority, or the group was given up.
 	doomed bool
 	// left is the view of the member that had applied most when it ended. leftAt is that index.
 	left   simhost.View

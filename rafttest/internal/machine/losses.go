@@ -170,6 +170,20 @@ func (r *machineRun) mend() {
 		}
 	}
 	r.mending = true
+	r.settleStranded()
+}
+
+// settleStranded gives stranded groups the time to bootstrap or to replay their logs, and then gives up the rest.
+// A group that recovered later would meet the last checks without having passed the waits before them.
+func (r *machineRun) settleStranded() {
+	const patience = 200 * stepsPerTick
+	mayRecover := func(g *machineGroup) bool { return !g.over && g.stranded() && !g.doomed }
+	for end := r.now + patience; r.now < end && r.failure == nil && slices.ContainsFunc(r.groups, mayRecover); {
+		r.step()
+	}
+	for _, g := range r.groups {
+		g.doomed = g.stranded()
+	}
 }
 
 // expects reports whether a member that runs connects to m, and has stored its former directory id.
