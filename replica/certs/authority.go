@@ -16,6 +16,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/raft/raft/internal/certname"
 )
 
 // Authority is a certificate authority (CA) that signs certificates. Its key file has no passphrase, so do not
@@ -128,6 +130,9 @@ func ForHosts(name string, hosts []string) *x509.Certificate {
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
 	all := append([]string{"localhost", "127.0.0.1", "::1"}, hosts...)
+	for _, host := range hosts {
+		all = append(all, certname.WithoutZone(host)) // Go 1.27 accepts no name with an IPv6 zone
+	}
 	for i, host := range all {
 		switch ip := net.ParseIP(host); {
 		case slices.Index(all, host) < i:

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -250,4 +251,10 @@ func TestRenewalWithoutLogger(t *testing.T) {
 	former := must(config.GetCertificate(nil)).Leaf
 	issue(t, a, dir, 2*time.Hour)
 	require.True(t, must(config.GetCertificate(nil)).Leaf.NotAfter.After(former.NotAfter))
+}
+
+func TestForHostsNamesAnAddressWithAndWithoutItsZone(t *testing.T) {
+	template := certs.ForHosts("member", []string{"fe80::7%eth0", "a.example", "192.0.2.1"})
+	require.Equal(t, []string{"localhost", "fe80::7%eth0", "a.example"}, template.DNSNames)
+	require.Equal(t, "[127.0.0.1 ::1 192.0.2.1 fe80::7]", fmt.Sprint(template.IPAddresses))
 }
