@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/testing/zones"
 )
 
 // The certificates of these tests have the address 127.0.0.1, and the name fe80::7%eth0.
@@ -30,7 +32,7 @@ func TestTLSTakesAddressWithOrWithoutZone(t *testing.T) {
 	}
 	for host, attempts := range map[string][]bool{
 		"::ffff:127.0.0.1%eth0": {true, true},
-		"fe80::7%eth0":          {false, true, true},
+		"fe80::7%eth0":          {false, zones.InDNSNames(), zones.InDNSNames()},
 		"fe80::7%eth1":          {false, false},
 		"fe80::8%eth0":          {false, false},
 	} {

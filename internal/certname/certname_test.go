@@ -7,10 +7,16 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/raft/raft/internal/testing/zones"
 )
 
 func TestChooserFollowsTheCertificate(t *testing.T) {
 	const host = "fe80::7%eth0"
+	renewed, again, back := 2, 1, 2
+	if !zones.InDNSNames() {
+		renewed, again, back = 0, 0, 1
+	}
 	var c Chooser
 	for _, tt := range []struct { // one host shows these certificates, one after the other
 		name     string
@@ -18,9 +24,9 @@ func TestChooserFollowsTheCertificate(t *testing.T) {
 		attempts int // 0 if none succeeds
 	}{
 		{"the address", x509.Certificate{IPAddresses: []net.IP{net.ParseIP("fe80::7")}}, 1},
-		{"renewed with the zone", x509.Certificate{DNSNames: []string{host}}, 2},
-		{"again with the zone", x509.Certificate{DNSNames: []string{host}}, 1},
-		{"renewed without it", x509.Certificate{IPAddresses: []net.IP{net.ParseIP("fe80::7")}}, 2},
+		{"renewed with the zone", x509.Certificate{DNSNames: []string{host}}, renewed},
+		{"again with the zone", x509.Certificate{DNSNames: []string{host}}, again},
+		{"renewed without it", x509.Certificate{IPAddresses: []net.IP{net.ParseIP("fe80::7")}}, back},
 		{"another zone", x509.Certificate{DNSNames: []string{"fe80::7%eth1"}}, 0},
 		{"another address with the zone", x509.Certificate{DNSNames: []string{"fe80::8%eth0"}}, 0},
 		{"another address", x509.Certificate{IPAddresses: []net.IP{net.ParseIP("fe80::8")}}, 0},
