@@ -170,7 +170,7 @@ func (p *process) occasion() occasion {
 		return inSnapshot
 	case p.api.Load() == nil:
 		return atStart
-	case status.Saving == watch.AcksVote || status.Saving == watch.AcksTerm:
+	case status.Offered == watch.AcksVote || status.Offered == watch.AcksTerm: // a busy machine may delay the Node even longer
 		return inVote
 	case status.Saving != 0:
 		return inReady

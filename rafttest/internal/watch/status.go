@@ -2,6 +2,7 @@ package watch
 
 import (
 	"errors"
+	"math"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/confchange"
@@ -45,6 +46,8 @@ type Status struct {
 	Writing bool
 	// Saving is the kind of event that the acknowledgement of the first such write will be, once the caller has received it. Else it is 0.
 	Saving EventKind
+	// Offered is like Saving, but is set as soon as the write is offered.
+	Offered EventKind
 	// First and Last are the bounds of the log.
 	First, Last uint64
 	// Applying is the last index that was offered to the state machine, and Applied the last acknowledged one.
@@ -86,7 +89,7 @@ func (c *Cluster) Status(id uint64) Status {
 		Writing:  m.writes.count(m.writes.promisedMark) < len(m.writes.pending),
 		Applying: m.applying, Applied: m.applied, Committed: c.committed.last(), Conf: m.inForce.Config,
 		Ticks: m.signs.ticks, ElectionTick: m.start.electionTick, Proposals: m.signs.proposals, Returned: m.signs.returned, Stopped: m.signs.stopped,
-		Fetches: m.start.fetches, Saving: m.writes.saving(m.takenMark),
+		Fetches: m.start.fetches, Saving: m.writes.saving(m.takenMark), Offered: m.writes.saving(math.MaxUint64),
 		taken: m.signs.taken, ackedMark: m.writes.promisedMark,
 		Orphans: m.signs.orphans, Restores: m.signs.restores,
 	}
