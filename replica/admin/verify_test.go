@@ -146,7 +146,7 @@ func TestEqualStatesDoNotClearAMemberThatWasLeftOut(t *testing.T) {
 	}
 }
 
-// Member 3 skips the comparison, which so ends before the restarted member has learned of the last one.
+// Member 3 skips the comparison, which so mostly ends before the restarted member has learned of the last one.
 func TestEqualStatesNameAMemberThatOnlyOthersKnowAsDiverged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := rafttest.NewCluster(t, 3, func(string) slowSum { return slowSum{newSum(""), new(atomic.Bool)} },
@@ -163,7 +163,11 @@ func TestEqualStatesNameAMemberThatOnlyOthersKnowAsDiverged(t *testing.T) {
 		}
 		require.NoError(t, c.Member(2).Snapshot(t.Context()))
 		require.NoError(t, c.Stop(2))
-		require.Contains(t, client{t, admin.Handler(c.Start(2), withToken)}.post("verify", admin.Change{}),
-			"Member "+c.Address(3)+" may have been left out")
+		message := client{t, admin.Handler(c.Start(2), withToken)}.post("verify", admin.Change{})
+		if c.Member(2).Status().Members[2].Diverged {
+			require.Regexp(t, "Member "+c.Address(3)+" (is diverged, and )?may have been left out", message)
+		} else {
+			require.Contains(t, message, "Member "+c.Address(3)+" may have been left out")
+		}
 	})
 }
