@@ -45,7 +45,7 @@ func TestUnfitMembersWithFullLogsAreRepaired(t *testing.T) {
 					require.NoError(t, c.Disk(id).Remove(filepath.Join(c.Dir(id), "sqlite", "blocks-1")))
 					c.start(i)
 					synctest.Wait()
-					c.disks[i].Capacity = sizeBelow(c.files(i)) + 35*mib
+					c.leaveRoom(i, 35*mib)
 				}
 				var err error
 				for age := 1; err == nil && age < 60; age++ {
@@ -62,7 +62,7 @@ func TestUnfitMembersWithFullLogsAreRepaired(t *testing.T) {
 					require.Equal(t, size > 1, found != nil)
 					if synctest.Wait(); found != nil {
 						needed, _ := strconv.ParseInt(found[1], 10, 64)
-						c.disks[i].Capacity = sizeBelow(c.files(i)) + needed*mib
+						c.leaveRoom(i, needed*mib)
 					}
 				}
 				time.Sleep(10 * time.Second)

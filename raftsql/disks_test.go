@@ -113,6 +113,12 @@ func newSizedCluster(t *testing.T, sizes [3]int64, configure ...func(*replica.Co
 	return c
 }
 
+// leaveRoom resizes a disk that is in use, so that this many bytes are free.
+func (c *sizedCluster) leaveRoom(i int, bytes int64) {
+	c.disks[i].Capacity = sizeBelow(c.files(i)) + bytes
+	c.disks[i].Ops() // takes the lock of the disk, so that the change happens before the next operation
+}
+
 func (c *sizedCluster) files(i int) (raftlog.FS, string) { return c.disks[i].FS, c.Dir(uint64(i + 1)) }
 
 func (c *sizedCluster) start(all ...int) {

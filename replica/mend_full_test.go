@@ -63,8 +63,7 @@ func (c *rotCluster) neededRoom(id uint64) int64 {
 }
 
 func (c *rotCluster) enlarge(id uint64, bytes int64) {
-	synctest.Wait()
-	c.Disk(id).Capacity += bytes
+	setCapacity(c.Disk(id), c.Disk(id).Capacity+bytes)
 }
 
 func TestMendAfterTheLogHasFilledTheDisk(t *testing.T) {
@@ -163,8 +162,7 @@ func TestResumedMemberFreesItsFullLog(t *testing.T) {
 		c := rafttest.NewCluster(t, 2, func(string) *recovering { return &recovering{readable: &readable} }, noSnapshots)
 		require.NoError(t, c.Member(1).Lead(within(t, time.Minute), c.Member(1).Status().ID))
 		c.Member(1).ReportFlaw(errors.New("a block cannot be read"))
-		synctest.Wait()
-		c.Disk(2).Capacity = smallDisk
+		setCapacity(c.Disk(2), smallDisk)
 		c.Member(2).ReportDamage(nil)
 		for ; !isFull(statusOf(c.Member(2))); time.Sleep(200 * time.Millisecond) {
 			_, err := c.Member(1).Do(within(t, time.Minute), make([]byte, 1<<20))
@@ -372,8 +370,8 @@ func TestMendWhileAnotherGroupHasFilledTheLog(t *testing.T) {
 		}
 		require.NoError(t, members[1].Lead(within(t, time.Minute), 1))
 		members[1].ReportFlaw(errors.New("a block cannot be read")) // so this group stays corrupt
-		synctest.Wait()
-		h.Disk(2).Capacity, h.Disk(3).Capacity = smallDisk, smallDisk
+		setCapacity(h.Disk(2), smallDisk)
+		setCapacity(h.Disk(3), smallDisk)
 		members[2].ReportDamage(nil)
 		members[3].ReportDamage(nil)
 		for ; !isFull(statusOf(members[3])); time.Sleep(200 * time.Millisecond) {

@@ -143,14 +143,11 @@ func TestDamagedMajorityWithFullDisksRefusesWrites(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newRotCluster(t, 3, noSnapshots)
-		setCapacity := func(bytes int64) {
-			synctest.Wait()
-			c.Disk(2).Capacity, c.Disk(3).Capacity = bytes, bytes
-		}
 		c.flaw(1)
 		c.report(2, 3)
 		c.writeOverLimit()
-		setCapacity(1)
+		setCapacity(c.Disk(2), 1)
+		setCapacity(c.Disk(3), 1)
 		var err error
 		for range 100 {
 			if _, err = c.Member(1).Do(within(t, 5*time.Second), make([]byte, 1<<20)); errors.Is(err, replica.ErrNoEffect) {
@@ -161,7 +158,8 @@ func TestDamagedMajorityWithFullDisksRefusesWrites(t *testing.T) {
 		require.ErrorIs(t, err, replica.ErrFull)
 		require.ErrorIs(t, c.Member(1).Restore(t.Context(), strings.NewReader("77"), &rotting{}), replica.ErrFull)
 
-		setCapacity(0)
+		setCapacity(c.Disk(2), 0)
+		setCapacity(c.Disk(3), 0)
 		time.Sleep(10 * time.Second)
 		c.write(1, 1)
 		c.cure()

@@ -23,6 +23,7 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/testing/tier"
+	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
@@ -325,8 +326,7 @@ func TestUnlessStuckWaitsForASlowRepair(t *testing.T) {
 func TestMendEndsALoneMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newRotCluster(t, 1)
-		synctest.Wait()
-		c.Disk(1).Capacity = 1
+		setCapacity(c.Disk(1), 1)
 		c.report(1)
 		<-c.Member(1).Done()
 		require.ErrorIs(t, c.Stop(1), raft.ErrDataLoss)
@@ -486,4 +486,11 @@ func TestMendGroupsOfAHost(t *testing.T) {
 		h.addEach(groups, 3, 4)
 		h.addEach(groups, 2, 5)
 	})
+}
+
+// setCapacity changes a disk that is in use.
+func setCapacity(files *memfs.FS, bytes int64) {
+	synctest.Wait()
+	files.Capacity = bytes
+	files.Ops() // takes the lock of the disk, so that the change happens before the next operation
 }
