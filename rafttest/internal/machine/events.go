@@ -147,6 +147,7 @@ func (r *machineRun) ask(m *machineMember, e machineEvent) {
 			return
 		}
 		r.join(g, e.other, false).foreign = true
+		c.role = &role{member: e.other}
 		c.call = m.sim.Add(e.other, r.beside.address(e.other, 1), 0, false)
 	case eventRemove:
 		c.call = m.sim.Remove(e.other)
