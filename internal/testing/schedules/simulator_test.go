@@ -208,4 +208,28 @@ var ofSimulator = []saved{
 60 upgrade 1 5 14
 104 read 3 1 77`,
 	},
+	{
+		name:   "a call that adds a member of another cluster takes effect after one that has asked for a non-voter",
+		undo:   replace("rafttest/internal/machine/events.go", `c.role = &role{member: e.other}`, ``),
+		breaks: mutants.Roles,
+		schedule: `seed 20270104329025, 3 members, snapshots after 1497 bytes, 3 groups, beside another cluster
+30 restore 3 10008 1000000 group 2
+97 restore 2 10048 1000000 group 2
+182 replace 3 5 3 group 2
+289 restore 3 10152 34 group 1
+289 restore 2 10168 1000000 group 2
+468 observer 3 6 1 group 2
+504 restore 5 10232 1000000 group 2
+1157 foreign 6 4 9 group 2
+2557 observer 1 4 0 group 2`,
+	},
+	{
+		name:   "the commands of the only caller miss two leaders in a row, each for a fault of its own",
+		undo:   replace("rafttest/internal/machine/trials.go", `r.now < r.complaintsEnd`, `false`),
+		breaks: mutants.Progress,
+		schedule: `seed 20270104328967, 3 members, snapshots after 3649 bytes, idle groups rest, with lasting faults
+0 hidden 0 75 1000000
+2 mend 0 11 1000000
+3 large-in 0 92 1000000`,
+	},
 }
