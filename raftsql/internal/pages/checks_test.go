@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -193,4 +194,20 @@ func TestViewRefusesMisuse(t *testing.T) {
 	_, err = f.Current.ReadAt([]byte{0}, 0)
 	require.ErrorIs(t, err, errReleased)
 	require.ErrorIs(t, f.Current.put(0, newBlock(new(content))), errReleased)
+}
+
+func TestOnlyAnIOErrorOfAReadIsAFlaw(t *testing.T) {
+	for cause, isFlaw := range map[syscall.Errno]bool{syscall.EIO: true, syscall.ENOMEM: false} {
+		files := memfs.New()
+		s, f := written(t, files)
+		require.NoError(t, s.Save(f, nil))
+		s, f, _ = open(t, files)
+		files.ReadFault = func(string) error { return cause }
+		_, ofCheckpoint := s.load(f)
+		_, ofBlock := f.Current.ReadAt([]byte{0}, 0)
+		for _, err := range []error{ofCheckpoint, ofBlock} {
+			require.ErrorIs(t, err, cause)
+			require.Equal(t, isFlaw, IsFlaw(err), err)
+		}
+	}
 }
