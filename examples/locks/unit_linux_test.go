@@ -23,6 +23,7 @@ import (
 	"github.com/raft/raft/examples/internal/processes"
 	"github.com/raft/raft/internal/testing/ci"
 	"github.com/raft/raft/internal/testing/tier"
+	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/replica/admin"
 )
 
@@ -130,6 +131,14 @@ func (s *servers) earlierUnitRefuses(id int) {
 	require.Contains(s.t, out.String(), "Dir: ")
 }
 
+// settleLog opens and closes the log of a stopped member. Close appends a last record, unless it comes before the first
+// spare file is ready. Without this call, a member that refuses to start might append that record.
+func (s *servers) settleLog(id int) {
+	log, err := raftlog.Open(filepath.Join(s.dir(id), "log"), raftlog.Options{OnDamage: func(*raftlog.Group) {}})
+	require.NoError(s.t, err)
+	require.NoError(s.t, log.Close())
+}
+
 func (s *servers) memberID(id int) uint64 {
 	text, err := os.ReadFile(filepath.Join(s.dir(id), "identity.json"))
 	require.NoError(s.t, err)
@@ -228,6 +237,7 @@ func TestUnitContinuesAnInterruptedMove(t *testing.T) {
 			t.Parallel()
 			s, shipped := newServers(t, 1, earlierUnit), shippedUnit(t)
 			s.Stop(1)
+			s.settleLog(1)
 			s.shell(layout.before + "; mkdir lost+found; touch notes replica.compared; cp -a .. ../../saved")
 			id, whole := s.memberID(1), filesIn(t, s.path(1))
 			for _, fault := range []string{"kill -9 $$", "false"} {
