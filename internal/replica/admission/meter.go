@@ -40,32 +40,26 @@ const (
 
 // Meter estimates the Cost from the batches. One goroutine calls Note, and any may call Cost. The zero value is ready.
 type Meter struct {
-	work sample
-	// fixedCommit is the time of a Commit with at most one command, and reads the usual wait for read functions.
-	fixedCommit, reads time.Duration
-	// longCommits counts the batches in a row whose Commit alone has taken as long as a window.
-	longCommits atomic.Int64
+	work    sample
+	commits commits
+	// reads is the usual wait for read functions.
+	reads time.Duration
 
+	pauseIsStale                            atomic.Bool
 	mean, low, last, pause, batch, measured atomic.Int64
 	recent                                  atomic.Int64 // less unknownCost
 }
 
 // Note takes a batch that has ended.
 func (m *Meter) Note(b Batch) {
-	if b.Commands <= 1 || b.Commit < m.fixedCommit {
-		m.fixedCommit = max(b.Commit, m.fixedCommit*7/8)
-	}
-	if b.Commands > 1 && b.Commit > patientPlenty+windowPauses*m.fixedCommit {
-		m.longCommits.Add(1)
-	} else {
-		m.longCommits.Store(0)
-	}
+	m.commits.note(b)
+	m.pauseIsStale.Store(m.commits.needProbe())
 	m.reads += (b.Reads - m.reads) / 4
-	m.pause.Store(int64(m.reads + m.fixedCommit))
+	m.pause.Store(int64(m.reads + m.commits.fixed))
 	if b.Commands == 0 {
 		return
 	}
-	m.work.add(b.Apply+max(0, b.Commit-m.fixedCommit), b.Commands)
+	m.work.add(b.Apply+max(0, b.Commit-m.commits.fixed), b.Commands)
 	m.mean.Store(int64(m.work.mean()))
 	m.low.Store(int64(m.work.low()))
 
@@ -83,6 +77,6 @@ func (m *Meter) Cost() Cost {
 		Mean: time.Duration(m.mean.Load()), Low: time.Duration(m.low.Load()),
 		Recent: unknownCost + time.Duration(m.recent.Load()), Last: time.Duration(m.last.Load()),
 		Pause: time.Duration(m.pause.Load()), Batch: int(m.batch.Load()), Measured: int(m.measured.Load()),
-		PauseIsStale: m.longCommits.Load() >= dearBatches,
+		PauseIsStale: m.pauseIsStale.Load(),
 	}
 }

@@ -52,3 +52,19 @@ func TestSubmitServesThoseWhoStay(t *testing.T) {
 		}
 	}
 }
+
+// The import's commands work in Commit, and a few are dear. So its batches look like those of a slow disk.
+// TestSlowCommitsFailNoTransactions in package raftsql has that twin.
+func TestUsersJoinAnImportThatWorksInCommit(t *testing.T) {
+	tier.LongWithRace(t)
+	const s = time.Second
+	site := servers{Commit: times{Mean: ms}, CostInCommit: true}
+	for mean, deadline := range map[time.Duration]time.Duration{5 * ms: s, 40 * ms: 4 * s} {
+		for seed := range uint64(3) {
+			job := callers{After: 2 * s, Load: load{Seed: seed, Cost: times{Mean: mean, Rare: 10}, Callers: 400, Rate: 100000, Deadline: workload.NoDeadline, Lasts: 72 * s}}
+			users := callers{After: 60 * s, Load: load{Seed: seed, Cost: times{Mean: ms / 10}, Rate: 10, Deadline: deadline, Skip: 3 * s, Lasts: 13 * s}}
+			got := workload.With(t, scene{site, []callers{users, job}}.run)
+			assert.GreaterOrEqual(t, got.Served(), 95.0, "commands of %v, seed %d: %v", mean, seed, got)
+		}
+	}
+}
