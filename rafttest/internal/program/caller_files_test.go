@@ -128,10 +128,13 @@ func framed[M proto.Message](records ...M) (b []byte) {
 
 // check returns the error of an operation on a file, unless a quirk drops it.
 func (o *ownFiles) check(op, name string, err error) error {
-	if o.caller.has("ignores a failed " + op + " of its " + name) {
-		return nil
+	if err == nil || !o.caller.has("ignores a failed "+op+" of its "+name) {
+		return err
 	}
-	return err
+	if o.caller.ignored.Add(1) == 1 && o.caller.has("compacts right after the first such failure") {
+		o.caller.snapshotAt -= snapshotEvery - 1
+	}
+	return nil
 }
 
 func (o *ownFiles) writeAndSync(name string, f raftlog.File, b []byte, offset int64) error {

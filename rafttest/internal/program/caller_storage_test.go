@@ -162,8 +162,10 @@ func (c *caller) delaysCompaction() bool {
 	return false
 }
 
+const snapshotEvery = 20
+
 func (c *caller) compact() error {
-	if c.applied < c.snapshotAt+20 || c.has("never compacts") || c.delaysCompaction() {
+	if c.applied < c.snapshotAt+snapshotEvery || c.has("never compacts") || c.delaysCompaction() {
 		return nil
 	}
 	c.mu.Lock()

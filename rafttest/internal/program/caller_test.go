@@ -46,6 +46,8 @@ type caller struct {
 	waiting  sync.Map
 	dialed   sync.Map
 	requests atomic.Int64
+	// ignored counts the errors that quirks have dropped, in all processes of the run.
+	ignored *atomic.Int64
 
 	conf                *raftpb.ConfState
 	applied, snapshotAt uint64
@@ -60,9 +62,11 @@ func (c *caller) has(quirk string) bool { return slices.Contains(c.quirks, quirk
 
 // callerWith returns the configuration of a run. The cores and raftlog log to logger, which may be nil.
 func callerWith(logger *slog.Logger, quirks ...string) program.Config {
+	ignored := new(atomic.Int64)
 	return program.Config{Workload: counters(), Seed: 2, Start: func(s program.Server) (program.Process, error) {
 		c := &caller{Server: s, quirks: quirks, queues: map[uint64]chan *raftpb.Message{}, counts: map[string]int{}}
 		c.sending = make(chan struct{}, 1)
+		c.ignored = ignored
 		process := program.Process{Do: c.do, Query: c.query, Add: c.add, Remove: c.remove, Closer: c}
 		if c.has("RawNode") {
 			process.Query = nil

@@ -9,6 +9,7 @@ import (
 )
 
 // maxFailures bounds the failures of an episode, in case the names of a program's files fit no pattern.
+// As many more may repeat a failure that was masked.
 const maxFailures = 40
 
 // A survey is an episode that lets one operation fail at each site of some occasions.
@@ -71,7 +72,7 @@ func (v *survey) rounds(member func(round int) *server, work func(*server), occa
 		}
 		return nil
 	}
-	for round := 0; round < maxFailures && v.ctx.Err() == nil; round++ {
+	for round := 0; round < maxFailures+min(len(v.retried), maxFailures) && v.ctx.Err() == nil; round++ {
 		s := member(round)
 		v.earlier = v.sabotage.latest()
 		v.sabotage.place(&order{server: s, wants: wants, fatal: v.fatal})
@@ -87,11 +88,12 @@ func (v *survey) rounds(member func(round int) *server, work func(*server), occa
 }
 
 // retryIfMasked lets a site fail once more if the process has gone on, and has got a snapshot from its leader
-// before the power was cut. That snapshot has replaced whatever the process had lost.
+// or taken another one before the power was cut. That snapshot has replaced whatever the process had lost.
 func (v *survey) retryIfMasked(f *diskFailure) {
 	v.sabotage.mu.Lock()
 	defer v.sabotage.mu.Unlock()
-	if f.wentOn() && f.process.snapshot.Load() > f.snapshot && !v.retried[f.site] {
+	isMasked := f.process.snapshot.Load() > f.snapshot || f.superseded.Load()
+	if f.wentOn() && isMasked && !v.retried[f.site] {
 		v.retried[f.site] = true
 		delete(v.left, f.site)
 	}

@@ -30,6 +30,8 @@ type diskFailure struct {
 	// repeated is set if the same operation has succeeded afterwards. For a sync, no write to the file must come between.
 	repeated atomic.Bool
 	written  atomic.Bool
+	// superseded is set if work such as a compaction has passed the same site again.
+	superseded atomic.Bool
 	// cut is the first power failure after a failed sync.
 	cut atomic.Pointer[powerCut]
 }
@@ -57,9 +59,15 @@ func (f *diskFailure) what() use {
 }
 
 // follow takes note of a later operation of the same process, which succeeds. f may be nil.
-func (f *diskFailure) follow(op diskOp) {
+func (f *diskFailure) follow(op diskOp, at site) {
+	if f == nil {
+		return
+	}
+	if at == f.site && at.occasion == otherwise {
+		f.superseded.Store(true)
+	}
 	switch {
-	case f == nil || op.name != f.op.name:
+	case op.name != f.op.name:
 	case op.kind == f.op.kind && op.offset == f.op.offset && !f.written.Load():
 		f.repeated.Store(true)
 	case op.kind == memfs.Write && f.op.kind == memfs.Sync:

@@ -194,7 +194,7 @@ func (p *process) sabotage(op diskOp) error {
 	}
 	f := p.failure.Load()
 	if err == nil {
-		f.follow(op)
+		f.follow(op, at)
 		return nil
 	}
 	sb.failed[at.use] = true
