@@ -232,4 +232,23 @@ var ofSimulator = []saved{
 2 mend 0 11 1000000
 3 large-in 0 92 1000000`,
 	},
+	{
+		name:   "a member without a leader does not know that another one stores no entries",
+		undo:   replace("rafttest/internal/machine/trials_operator.go", ` || m.missesVerdict()`, ``),
+		breaks: mutants.TrueStatus,
+		schedule: `seed 20270104342417, 5 members, snapshots after 827 bytes, idle groups rest, with lasting faults
+4 apart 5 93 1000000
+5 large-in 0 6 1000000
+6 try-spare 5 21 1000000`,
+	},
+	{
+		name:   "a host with few writes is the last to measure that all disks are quick again",
+		undo:   replace("rafttest/internal/machine/trials_status.go", `r.excuseOldAverages(&s)`, ``),
+		breaks: mutants.NoFalseAlarm,
+		schedule: `seed 20270104342797, 5 members, snapshots after 3851 bytes, 3 groups, with lasting faults
+0 no-snapshots 3 87 1000000 group 1
+1 slow-disks 0 31 1000000 group 1
+2 try-add 3 10 1000000 group 1
+4 try-roll 4 28 1000000 group 2`,
+	},
 }

@@ -43,6 +43,8 @@ type machineHost struct {
 	reads                 []*slowRead // in progress
 	// leastWrite is the least number of steps for a write on a disk without a fault.
 	leastWrite int
+	// After staleWrites more writes, and from the step staleUntil on, faultAllSlow explains no report about the disk.
+	staleWrites, staleUntil int
 	// logIsCapped: the disk has no room for a further file of the log, but it has for a snapshot.
 	logIsCapped bool
 	// active: the host has work to do.
@@ -254,9 +256,24 @@ func (r *machineRun) write(h *machineHost) error {
 	return h.sim.EndWrite(time.Duration(r.now-h.writeBegan) * stepLength)
 }
 
+// averagedWrites is the number of writes after which a host has replaced its average time per write twice.
+const averagedWrites = 40
+
+// noteAverage is called for each write. It notes when the average of the host has forgotten faultAllSlow.
+func (r *machineRun) noteAverage(h *machineHost) {
+	switch {
+	case h.suffers(faultAllSlow) != nil:
+		h.staleWrites = averagedWrites
+	case h.staleWrites > 0:
+		h.staleWrites--
+		h.staleUntil = r.now + echoSteps
+	}
+}
+
 // writeDelay draws the number of steps that a write to a host's log takes.
 func (r *machineRun) writeDelay(h *machineHost) int {
 	noise := int(r.plan.noise(uint64(r.now), h.id, 0) % 1000)
+	r.noteAverage(h)
 	if f := h.suffers(faultSlow, faultAllSlow); f != nil {
 		return f.size + noise%4
 	}
