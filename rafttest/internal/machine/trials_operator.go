@@ -67,7 +67,9 @@ func (r *trialsRun) tryStop(g *machineGroup, e machineEvent) {
 
 // missesVerdict reports whether a member knows no leader, which alone could tell it that another one stores no entries.
 func (m *machineMember) missesVerdict() bool {
-	runsInVain := func(other *machineMember) bool { return other != m && other.sim != nil && other.condition() == disabled }
+	runsInVain := func(other *machineMember) bool {
+		return other != m && other.sim != nil && other.condition() == disabled
+	}
 	return m.sim.Status().Leader == 0 && slices.ContainsFunc(m.group.members, runsInVain)
 }
 
