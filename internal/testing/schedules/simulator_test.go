@@ -251,4 +251,13 @@ var ofSimulator = []saved{
 2 try-add 3 10 1000000 group 1
 4 try-roll 4 28 1000000 group 2`,
 	},
+	{
+		name:   "two lost packets in a row keep a member from answering for two seconds",
+		undo:   replace("rafttest/internal/machine/lasting.go", `return r.now < f.silentUntil`, `return false`),
+		breaks: mutants.NoFalseAlarm,
+		schedule: `seed 20270104361352, 3 members, snapshots after 4184 bytes, idle groups rest, with lasting faults
+0 down 0 68 1000000
+2 mend 0 79 1000000
+3 far 2 12 1000000`,
+	},
 }

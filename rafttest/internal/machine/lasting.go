@@ -41,6 +41,8 @@ const (
 	timeoutSteps = 100 * stepsPerTick
 	// One in lossEvery packets of faultFar is sent again, after resendSteps and a round trip.
 	lossEvery, resendSteps = 50, 20
+	// silentSteps is the time without an answer after which a member counts as silent.
+	silentSteps = 20 * stepsPerTick
 )
 
 type lastingFault struct {
@@ -50,7 +52,13 @@ type lastingFault struct {
 	size         int          // the argument X
 	since, until int
 	named        bool // the status has had to name the fault
+	// stalls has, by the host at its other end, the latest time in which a link of faultFar waited for lost packets.
+	stalls map[uint64]stall
+	// Until this step, members may rightly report a silence that such a stall has caused.
+	silentUntil int
 }
+
+type stall struct{ since, until int }
 
 func (f *lastingFault) String() string {
 	if f.other != nil {
@@ -171,12 +179,35 @@ func (r *machineRun) distance(from, to *machineHost) int {
 	for _, h := range []*machineHost{from, to} {
 		if f := h.suffers(faultFar); f != nil {
 			if r.plan.noise(uint64(r.now), from.id, to.id, 400)%lossEvery == 0 {
-				return 3*f.size + resendSteps
+				delay := 3*f.size + resendSteps
+				f.noteLoss(from.id+to.id-h.id, r.now, delay)
+				return delay
 			}
 			return f.size
 		}
 	}
 	return 0
+}
+
+// noteLoss finds out whether several lost packets in a row delay an answer for so long that its sender counts as silent.
+func (f *lastingFault) noteLoss(other uint64, now, delay int) {
+	if f.stalls == nil {
+		f.stalls = map[uint64]stall{}
+	}
+	s, roundTrip := f.stalls[other], 2*f.size
+	if now > s.until+roundTrip {
+		s.since = now
+	}
+	s.until = now + delay
+	f.stalls[other] = s
+	if s.until-s.since+roundTrip >= silentSteps {
+		f.silentUntil = s.until + echoSteps
+	}
+}
+
+// maySeemSilent reports whether lost packets have just made a sound member silent.
+func (r *machineRun) maySeemSilent() bool {
+	return slices.ContainsFunc(r.lasting, func(f *lastingFault) bool { return r.now < f.silentUntil })
 }
 
 var errNoSnapshots = errors.New("simulated fault: the snapshot directory cannot be written")

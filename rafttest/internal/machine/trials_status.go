@@ -142,7 +142,7 @@ func (r *trialsRun) checkCalm(g *machineGroup) {
 	elects = elects || r.now < g.ledSince+judgeSteps && len(g.newest().Voters) == 2 &&
 		slices.ContainsFunc(r.lasting, func(f *lastingFault) bool { return f.kind == faultFar })
 	unsettled := func(m *machineMember) bool { return m.condition() != sound || m.leaves }
-	if elects || r.now < r.calmAt || slices.ContainsFunc(g.members, unsettled) {
+	if elects || r.now < r.calmAt || r.maySeemSilent() || slices.ContainsFunc(g.members, unsettled) {
 		return
 	}
 	for _, m := range g.members {
@@ -179,6 +179,9 @@ var causes = map[string]string{
 
 // checkStatus checks what the members say once the faults must be known.
 func (r *trialsRun) checkStatus() {
+	if r.maySeemSilent() {
+		return
+	}
 	for _, g := range r.groups {
 		if r.failure != nil || !g.hasSoundMajority() {
 			continue // without commands, a fault may not show
