@@ -252,6 +252,16 @@ var ofSimulator = []saved{
 4 try-roll 4 28 1000000 group 2`,
 	},
 	{
+		name:   "hosts with few writes are late to measure that all disks are slow",
+		undo:   replace("rafttest/internal/machine/trials_status.go", `r.excuseLateAverages(g, &s)`, ``),
+		breaks: mutants.NoFalseAlarm,
+		schedule: `seed 20270104367167, 3 members, snapshots after 5158 bytes, idle groups rest, with lasting faults
+0 stuck-disk 2 20 1000000
+1 try-restore 2 85 1000000
+2 mend 0 11 1000000
+3 slow-disks 3 22 1000000`,
+	},
+	{
 		name:   "two lost packets in a row keep a member from answering for two seconds",
 		undo:   replace("rafttest/internal/machine/lasting.go", `return r.now < f.silentUntil`, `return false`),
 		breaks: mutants.NoFalseAlarm,

@@ -44,7 +44,8 @@ type machineHost struct {
 	// leastWrite is the least number of steps for a write on a disk without a fault.
 	leastWrite int
 	// After staleWrites more writes, and from the step staleUntil on, faultAllSlow explains no report about the disk.
-	staleWrites, staleUntil int
+	// The first such fault that still counts began at staleSince.
+	staleWrites, staleUntil, staleSince int
 	// logIsCapped: the disk has no room for a further file of the log, but it has for a snapshot.
 	logIsCapped bool
 	// active: the host has work to do.
@@ -253,21 +254,10 @@ func (r *machineRun) write(h *machineHost) error {
 		return nil
 	}
 	h.writeEnds, h.active = 0, true
-	return h.sim.EndWrite(time.Duration(r.now-h.writeBegan) * stepLength)
-}
-
-// averagedWrites is the number of writes after which a host has replaced its average time per write twice.
-const averagedWrites = 40
-
-// noteAverage is called for each write. It notes when the average of the host has forgotten faultAllSlow.
-func (r *machineRun) noteAverage(h *machineHost) {
-	switch {
-	case h.suffers(faultAllSlow) != nil:
-		h.staleWrites = averagedWrites
-	case h.staleWrites > 0:
-		h.staleWrites--
-		h.staleUntil = r.now + echoSteps
+	if f := h.suffers(faultAllSlow); f != nil && h.writeBegan >= f.since {
+		f.noteSlowWrite(h, r.now)
 	}
+	return h.sim.EndWrite(time.Duration(r.now-h.writeBegan) * stepLength)
 }
 
 // writeDelay draws the number of steps that a write to a host's log takes.

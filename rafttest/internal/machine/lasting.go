@@ -56,6 +56,9 @@ type lastingFault struct {
 	stalls map[uint64]stall
 	// Until this step, members may rightly report a silence that such a stall has caused.
 	silentUntil int
+	// slowWrites counts the writes of each host during faultAllSlow. At measuredAt, a host last completed writesToMeasure.
+	slowWrites map[uint64]int
+	measuredAt int
 }
 
 type stall struct{ since, until int }

@@ -151,19 +151,9 @@ func (r *trialsRun) checkCalm(g *machineGroup) {
 			s.Warnings = slices.DeleteFunc(s.Warnings, phrase.BusyDisk.In)
 		}
 		r.excuseOldAverages(&s)
+		r.excuseLateAverages(g, &s)
 		if what := alarm(s); what != "" {
 			r.failIn(g, cluster.NoFalseAlarm, "all members are healthy, but the status of %v has an alarm: %s", m, what)
-		}
-	}
-}
-
-// excuseOldAverages clears the blame that the balance of leaders puts on a host whose average still has slow writes.
-func (r *trialsRun) excuseOldAverages(s *simhost.Status) {
-	for i, said := range s.Members {
-		h := r.host(said.ID)
-		isOld := h.staleWrites > 0 || r.now < h.staleUntil
-		if isOld && !h.single && strings.Contains(said.Trouble, "its disk is much slower") {
-			s.Members[i].Trouble = ""
 		}
 	}
 }
