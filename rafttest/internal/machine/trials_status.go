@@ -169,9 +169,6 @@ var causes = map[string]string{
 
 // checkStatus checks what the members say once the faults must be known.
 func (r *trialsRun) checkStatus() {
-	if r.maySeemSilent() {
-		return
-	}
 	for _, g := range r.groups {
 		if r.failure != nil || !g.hasSoundMajority() {
 			continue // without commands, a fault may not show
@@ -208,22 +205,25 @@ func (r *trialsRun) checkSound(m *machineMember) {
 	g := m.group
 	s := m.sim.Status()
 	voters := m.sim.View().Voters
-	if s.Spare > g.spare(voters, doubtful) || s.Spare < g.spare(voters, sound) {
+	allAnswer := !r.maySeemSilent() // a silence excuses alarms, but not the lack of one
+	if s.Spare > g.spare(voters, doubtful) || allAnswer && s.Spare < g.spare(voters, sound) {
 		r.failIn(g, TrueStatus, "%v reports that the cluster can lose %d voters, but the true number is from %d to %d",
 			m, s.Spare, g.spare(voters, sound), g.spare(voters, doubtful))
 	}
-	if s.Unready != "" {
+	if allAnswer && s.Unready != "" {
 		r.failIn(g, cluster.NoFalseAlarm, "%v reports that it is not ready, although it belongs to a healthy majority", m)
 	}
 	for _, said := range s.Members {
 		other := g.member(said.ID)
 		switch c := other.condition(); {
-		case c == sound && (said.Unfit || said.Trouble != ""):
+		case c == sound && allAnswer && (said.Unfit || said.Trouble != ""):
 			r.failIn(g, cluster.NoFalseAlarm, "%v reports %v as faulty, although that member is healthy", m, other)
 		case c == disabled && !said.Unfit:
 			r.failIn(g, TrueStatus, "%v does not report %v as unfit, although a fault keeps that member from serving", m, other)
 		}
-		r.checkTroubleNamed(m, other, said.Trouble, s.Leader)
+		if allAnswer { // the status names only the worst trouble, which may be the silence
+			r.checkTroubleNamed(m, other, said.Trouble, s.Leader)
+		}
 	}
 }
 
