@@ -1,10 +1,18 @@
 package transport
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"log/slog"
+	"net"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/replica/wire"
 )
@@ -27,5 +35,95 @@ func TestOnlyNeededHostsAreKept(t *testing.T) {
 	}
 	for id, kept := range map[uint64]bool{stranger: false, caller: true, named: true, unnamed: false} {
 		assert.Equal(t, kept, tr.Knows(id), id)
+	}
+}
+
+// pipeListener accepts the connections that its dial opens.
+type pipeListener struct {
+	conns  chan net.Conn
+	closed <-chan struct{}
+}
+
+func (l *pipeListener) Close() error   { return nil }
+func (l *pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
+
+func (l *pipeListener) Accept() (net.Conn, error) {
+	select {
+	case conn := <-l.conns:
+		return conn, nil
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (l *pipeListener) dial(_ context.Context, address string) (net.Conn, error) {
+	if address != "there" {
+		return nil, errors.New("nothing listens there")
+	}
+	near, far := net.Pipe()
+	select {
+	case l.conns <- far:
+		return near, nil
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+// A host audits only those that it has dialed, so it must not keep a connection that it has opened after a mere claim.
+func TestNamedAddressReplacesAConnectionToAClaimedOne(t *testing.T) {
+	greet := func(address string) func(*Transport) {
+		return func(tr *Transport) { tr.heard(&wire.Greeting{From: 2, DirID: "dir-2", Address: address}) }
+	}
+	name := func(address string) func(*Transport) {
+		return func(tr *Transport) { tr.Reach(map[uint64]string{2: address}, true) }
+	}
+	tests := map[string]struct {
+		first, then  func(*Transport)
+		lost, dialed int32
+	}{
+		"the claimed address is named":     {first: greet("there"), then: name("there"), lost: 2, dialed: 1},
+		"a former address is named":        {first: greet("there"), then: name("former"), lost: 2, dialed: 1},
+		"another address is claimed":       {first: greet("there"), then: greet("elsewhere")},
+		"the named address is named again": {first: name("there"), then: name("there"), dialed: 1},
+		"a further address is named":       {first: name("there"), then: name("elsewhere"), dialed: 1},
+	}
+	for title, tt := range tests {
+		t.Run(title, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				port := &pipeListener{conns: make(chan net.Conn), closed: t.Context().Done()}
+				var lost, dialed atomic.Int32
+				start := func(id uint64, address string, l net.Listener) *Transport {
+					dirOf := func(id uint64) string { return fmt.Sprint("dir-", id) }
+					yes := func(string) bool { return true }
+					tr := New(t.Context(), Config{
+						Greeter:  &wire.Greeter{Self: wire.Remote{ID: id, DirID: dirOf(id), Address: address}, DirOf: dirOf},
+						Listener: l, Dial: port.dial, Usable: yes, Dialable: yes, Logger: slog.New(slog.DiscardHandler),
+						Needs: func(uint64) bool { return false },
+						Events: Events{
+							Deliver:   func([]wire.Frame) {},
+							Connected: func(*wire.Remote) {},
+							Dialed:    func(*wire.Remote) { dialed.Add(1) },
+							Lost:      func(uint64) { lost.Add(1) },
+						},
+					})
+					go tr.Run()
+					return tr
+				}
+				start(2, "there", port)
+				tr := start(1, "here", &pipeListener{closed: port.closed})
+
+				tt.first(tr)
+				tr.Send(wire.Route{Host: 2, Lane: wire.LaneControl}, wire.AppendNumbers(nil, wire.Target{}, wire.FrameExtent, wire.Numbers{1}))
+				synctest.Wait()
+				require.True(t, tr.Contact(2).Connected)
+				tt.then(tr)
+				time.Sleep(maxPause)
+				synctest.Wait()
+
+				assert.True(t, tr.Contact(2).Connected)
+				assert.Equal(t, tt.lost, lost.Load(), "connections that have ended")
+				assert.Equal(t, tt.dialed, dialed.Load(), "calls of Events.Dialed")
+			})
+		})
 	}
 }

@@ -233,4 +233,17 @@ var ofLibrary = []saved{
 2 mend 0 47 1000000 group 1
 3 slow-disks 1 68 1000000 group 2`,
 	},
+	{
+		name:   "a host audits a member that it has first dialed at a claimed address",
+		undo:   replace("internal/replica/transport/addresses.go", `wasClaimed && !a.claimed`, `wasClaimed && false`),
+		breaks: mutants.OneHistory,
+		schedule: `seed 20270104380502, 2 members, snapshots after 2132 bytes, slow reads
+37 slow 1 2 470
+60 stall 3 2 373
+118 power 2 2 139
+162 image 1 0 4
+169 do 1 36 1000000 # {Number:3929971541}
+185 do 1 38 1000000 # {Number:1965520333}
+207 revert 1 0 15`,
+	},
 }

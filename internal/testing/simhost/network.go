@@ -80,7 +80,7 @@ type link struct {
 	closed  bool
 }
 
-// Locate ends a connection whose address has changed, unless a directory id shows that it leads to the right host.
+// Locate ends a connection in the same cases as transport.Transport.Locate.
 func (n *network) Locate(id uint64, change func(*transport.Addresses) bool) {
 	if id == n.cfg.Greeter.Self.ID {
 		return
@@ -90,7 +90,8 @@ func (n *network) Locate(id uint64, change func(*transport.Addresses) bool) {
 		p = &peer{}
 		n.peers[id] = p
 	}
-	if change(&p.addresses) && p.link != nil && n.cfg.Greeter.DirOf(id) == "" {
+	added, replacesClaims := p.addresses.Change(change)
+	if p.link != nil && (replacesClaims || added && n.cfg.Greeter.DirOf(id) == "") {
 		n.lost(id)
 	}
 }
