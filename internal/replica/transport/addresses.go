@@ -19,14 +19,6 @@ type Addresses struct {
 // maxAddresses is enough for the two newest addresses of a host, plus the last one that worked.
 const maxAddresses = 3
 
-// Change calls a function of AddressBook.Locate. It reports whether that has added an address, and whether a named
-// one has replaced the claimed ones.
-func (a *Addresses) Change(change func(*Addresses) bool) (added, replacesClaims bool) {
-	wasClaimed := a.claimed
-	added = change(a)
-	return added, wasClaimed && !a.claimed
-}
-
 // Claim uses the address from a greeting, unless a Config or a log has named one. It reports whether
 // the address is new.
 func (a *Addresses) Claim(address string) (changed bool) {

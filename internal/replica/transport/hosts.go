@@ -131,16 +131,21 @@ func (t *Transport) Locate(id uint64, change func(*Addresses) bool) {
 		t.hosts[id] = h
 	}
 	h.located = true
-	var added, replacesClaims bool
-	h.contact.change(func(a *Addresses) { added, replacesClaims = a.Change(change) })
-	// Without a directory id, only the address shows that a connection leads to the right host. A connection to a
-	// claimed address causes no Events.Dialed, and without that, this host is no auditor of the other one.
-	if h.stop != nil && (replacesClaims || added && t.cfg.Greeter.DirOf(id) == "") {
-		for l := range wire.Lanes {
-			p := (*t.peers.Load())[wire.Route{Host: id, Lane: l}]
-			notify.Send(p.moved)
-			notify.Send(p.heard)
-		}
+	changed := false
+	h.contact.change(func(a *Addresses) { changed = change(a) })
+	if !changed || h.stop == nil {
+		return
+	}
+	peers := *t.peers.Load()
+	if t.cfg.Greeter.DirOf(id) != "" {
+		notify.Send(peers[wire.Route{Host: id, Lane: wire.LaneControl}].located)
+		return
+	}
+	// Without a directory id, only the address shows that a connection leads to the right host.
+	for l := range wire.Lanes {
+		p := peers[wire.Route{Host: id, Lane: l}]
+		notify.Send(p.moved)
+		notify.Send(p.heard)
 	}
 }
 

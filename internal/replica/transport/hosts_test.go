@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -69,23 +68,26 @@ func (l *pipeListener) dial(_ context.Context, address string) (net.Conn, error)
 	}
 }
 
-// A host audits only those that it has dialed, so it must not keep a connection that it has opened after a mere claim.
-func TestNamedAddressReplacesAConnectionToAClaimedOne(t *testing.T) {
+// A host audits only those that it has dialed, also if the other one's greeting has come before the log was read.
+func TestConnectionToAClaimedAddressCountsOnceThatIsNamed(t *testing.T) {
 	greet := func(address string) func(*Transport) {
 		return func(tr *Transport) { tr.heard(&wire.Greeting{From: 2, DirID: "dir-2", Address: address}) }
 	}
 	name := func(address string) func(*Transport) {
 		return func(tr *Transport) { tr.Reach(map[uint64]string{2: address}, true) }
 	}
+	type steps = []func(*Transport)
 	tests := map[string]struct {
-		first, then  func(*Transport)
-		lost, dialed int32
+		first  func(*Transport)
+		then   steps
+		dialed int32
 	}{
-		"the claimed address is named":     {first: greet("there"), then: name("there"), lost: 2, dialed: 1},
-		"a former address is named":        {first: greet("there"), then: name("former"), lost: 2, dialed: 1},
-		"another address is claimed":       {first: greet("there"), then: greet("elsewhere")},
-		"the named address is named again": {first: name("there"), then: name("there"), dialed: 1},
-		"a further address is named":       {first: name("there"), then: name("elsewhere"), dialed: 1},
+		"the claimed address is named":       {first: greet("there"), then: steps{name("there")}, dialed: 1},
+		"a former address is named":          {first: greet("there"), then: steps{name("former")}},
+		"a former one, and then the claimed": {first: greet("there"), then: steps{name("former"), name("there")}, dialed: 1},
+		"the claimed one, and then another":  {first: greet("there"), then: steps{name("there"), name("elsewhere")}, dialed: 1},
+		"another address is claimed":         {first: greet("there"), then: steps{greet("elsewhere")}},
+		"a second address is named":          {first: name("there"), then: steps{name("elsewhere")}, dialed: 1},
 	}
 	for title, tt := range tests {
 		t.Run(title, func(t *testing.T) {
@@ -116,12 +118,13 @@ func TestNamedAddressReplacesAConnectionToAClaimedOne(t *testing.T) {
 				tr.Send(wire.Route{Host: 2, Lane: wire.LaneControl}, wire.AppendNumbers(nil, wire.Target{}, wire.FrameExtent, wire.Numbers{1}))
 				synctest.Wait()
 				require.True(t, tr.Contact(2).Connected)
-				tt.then(tr)
-				time.Sleep(maxPause)
-				synctest.Wait()
+				for _, step := range tt.then {
+					step(tr)
+					synctest.Wait()
+				}
 
 				assert.True(t, tr.Contact(2).Connected)
-				assert.Equal(t, tt.lost, lost.Load(), "connections that have ended")
+				assert.Zero(t, lost.Load(), "the connection may be the only way to the host")
 				assert.Equal(t, tt.dialed, dialed.Load(), "calls of Events.Dialed")
 			})
 		})

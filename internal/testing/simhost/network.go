@@ -77,10 +77,12 @@ type link struct {
 	address string
 	from    *wire.Remote // the sender, as the receiver sees it
 	there   *wire.Remote // the receiver, as the sender sees it
+	claimed bool         // Events.Dialed was not called for it yet
 	closed  bool
 }
 
-// Locate ends a connection in the same cases as transport.Transport.Locate.
+// Locate ends a connection whose address has changed, unless a directory id shows that it leads to the right host.
+// If its address was only claimed, and is now named, it counts as dialed.
 func (n *network) Locate(id uint64, change func(*transport.Addresses) bool) {
 	if id == n.cfg.Greeter.Self.ID {
 		return
@@ -90,9 +92,16 @@ func (n *network) Locate(id uint64, change func(*transport.Addresses) bool) {
 		p = &peer{}
 		n.peers[id] = p
 	}
-	added, replacesClaims := p.addresses.Change(change)
-	if p.link != nil && (replacesClaims || added && n.cfg.Greeter.DirOf(id) == "") {
+	if !change(&p.addresses) || p.link == nil {
+		return
+	}
+	if n.cfg.Greeter.DirOf(id) == "" {
 		n.lost(id)
+	} else if p.link.claimed && p.addresses.IsNamed(p.link.address) {
+		p.link.claimed = false
+		there := *p.link.there
+		there.Unnamed = ""
+		n.cfg.Events.Dialed(&there)
 	}
 }
 
@@ -190,7 +199,7 @@ func (n *network) connect(id uint64, address string, claimed bool) *link {
 	}
 	to.greetings = slices.DeleteFunc(to.greetings, func(old *wire.Greeting) bool { return old.From == g.From && old.DirID == g.DirID })
 	to.greetings = append(to.greetings, g)
-	return &link{to: to, address: address, from: to.cfg.Greeter.Sender(g), there: there, closed: !transport.Reconfirm(n.cfg.Greeter, there)}
+	return &link{to: to, address: address, from: to.cfg.Greeter.Sender(g), there: there, claimed: claimed, closed: !transport.Reconfirm(n.cfg.Greeter, there)}
 }
 
 func (n *network) Verify() {
