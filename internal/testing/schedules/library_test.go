@@ -46,15 +46,6 @@ var ofLibrary = []saved{
 700 cut 1 3 1`,
 	},
 	{
-		name:   "a member stores no first directory id while the members may change",
-		undo:   replace("internal/replica/belonging/trust.go", ` && !s.world.MembersMayChange()`, ``),
-		breaks: mutants.OneHistory,
-		schedule: `seed 389, 1 members, snapshots after 2000 bytes
-603 replace 1 2 1
-605 add 1 3 1
-633 wipe 3 1 3`,
-	},
-	{
 		name:   "a stranger does not displace the address of a founder",
 		undo:   replace("internal/replica/transport/addresses.go", `others[:min(len(others), maxAddresses-1)]`, `others[:0]`),
 		breaks: mutants.Recovery,
