@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/ncruces/go-sqlite3 v0.38.0 // SQLite without cgo
-	github.com/raft/raft v0.0.0-20270104225813-6a1e60f805f3
+	github.com/raft/raft v0.0.0-20270104230746-b04039fe8ce2
 	github.com/stretchr/testify v1.12.1 // tests: assertions
 )
 
