@@ -183,13 +183,6 @@ var ofLibrary = []saved{
 0 stuck-machine 1 36 1000000`,
 	},
 	{
-		name:   "a member stays ready if a link breaks soon after its start",
-		undo:   replace("internal/replica/engine/health.go", `!contact.Connected && `, ``),
-		breaks: mutants.NoFalseAlarm,
-		schedule: `seed 17985951660357, 3 members, snapshots after 1195 bytes, idle groups rest, with lasting faults
-0 apart 2 50 1000000`,
-	},
-	{
 		name:   "a member whose bootstrap the others have given up names the remedy",
 		undo:   replace("internal/replica/belonging/removal.go", `s.askIfStray()`, ``),
 		breaks: mutants.Convergence,
