@@ -63,8 +63,11 @@ func (p processes) start(args ...string) *exec.Cmd {
 	return cmd
 }
 
+// A living member answers within requestTimeout. Under Wine, a connection of a killed one may stay open and silent.
+var httpClient = &http.Client{Timeout: 2 * requestTimeout}
+
 func post(address, path string, body []byte) (result []byte, ok bool) {
-	resp, err := http.Post("http://"+address+path, "text/plain", bytes.NewReader(body))
+	resp, err := httpClient.Post("http://"+address+path, "text/plain", bytes.NewReader(body))
 	if err != nil {
 		return nil, false
 	}
