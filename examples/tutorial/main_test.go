@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -37,15 +38,37 @@ type processes struct {
 	addresses []string // of three initial members, and one more
 }
 
+// newProcesses reserves a block of ports. It avoids port 0, because the system may give such a port to
+// another test while no member listens there.
 func newProcesses(t *testing.T) processes {
-	p := processes{T: t, dir: t.TempDir()}
-	for range 4 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		require.NoError(t, err)
-		defer l.Close()
-		p.addresses = append(p.addresses, l.Addr().String())
+	const lowest, blocks, size = 20_000, 400, 5
+	var err error
+	for range blocks {
+		var addresses []string
+		if addresses, err = reserve(t, lowest+size*rand.IntN(blocks), size); err == nil {
+			return processes{T: t, dir: t.TempDir(), addresses: addresses}
+		}
 	}
-	return p
+	t.Fatal("no block of ports is free:", err)
+	return processes{}
+}
+
+// reserve keeps the first port of a block open until the test ends, as a lock. It returns the other addresses.
+func reserve(t *testing.T, first, size int) (addresses []string, _ error) {
+	lock, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", first))
+	if err != nil {
+		return nil, err
+	}
+	t.Cleanup(func() { _ = lock.Close() })
+	for port := first + 1; port < first+size; port++ {
+		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
+		if err != nil {
+			return nil, err
+		}
+		defer l.Close()
+		addresses = append(addresses, l.Addr().String())
+	}
+	return addresses, nil
 }
 
 func (p processes) command(args ...string) *exec.Cmd {
