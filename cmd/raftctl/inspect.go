@@ -129,12 +129,15 @@ func newStored(machine, path string, g replica.GroupStatus) *stored {
 	return l
 }
 
+// maxReportBytes is enough for more than 100,000 logs.
+const maxReportBytes = 256 << 20
+
 func readReport(path string) (logs []*stored, _ error) {
-	text, err := textfile.Read(path)
+	text, err := textfile.Read(path, maxReportBytes)
 	if err != nil {
 		return nil, err
 	}
-	err = json.Unmarshal(text, &logs)
+	err = json.Unmarshal([]byte(text), &logs)
 	lacksID := func(l *stored) bool { return l == nil || l.ID == 0 }
 	if err != nil || len(logs) == 0 || slices.ContainsFunc(logs, lacksID) {
 		return nil, errors.Join(fmt.Errorf("%s is neither a directory nor output of \"raftctl inspect --json\" that "+

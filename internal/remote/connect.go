@@ -51,7 +51,7 @@ func (f *Flags) Endpoints() (all []*Endpoint, _ error) {
 		// A redirect would turn a POST into a GET, and might pass the token on.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
-	for line := range strings.Lines(list) {
+	for line := range strings.Lines(textfile.UnifyLineEnds(list)) {
 		line, _, _ = strings.Cut(line, "#")
 		for _, text := range cmdline.Items(line) {
 			u, err := parseURL(text, config != nil)
@@ -89,11 +89,11 @@ func (f *Flags) setting(name, value, file string) (string, error) {
 	case value != "":
 		return "", cli.Usagef("%s: set only one of them", both)
 	}
-	text, err := textfile.Read(file)
-	if err == nil && strings.TrimSpace(string(text)) == "" {
+	text, err := textfile.Read(file, textfile.Small)
+	if err == nil && strings.TrimSpace(text) == "" {
 		err = fmt.Errorf("%s is empty", file)
 	}
-	return string(text), err
+	return text, err
 }
 
 func (f *Flags) readToken() (string, error) {

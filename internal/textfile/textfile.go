@@ -1,79 +1,70 @@
-// Package textfile reads small text files that people write for the program, such as tokens and
-// certificates. It accepts the encodings and line ends of common editors.
+// Package textfile reads the text files that people hand to a program, such as tokens, certificates and scripts.
 package textfile
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"os"
-	"slices"
-	"unicode/utf16"
-	"unicode/utf8"
+	"strings"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
-// The byte-order mark in each encoding.
-const (
-	markUTF8    = "\xef\xbb\xbf"
-	markUTF16LE = "\xff\xfe"
-	markUTF16BE = "\xfe\xff"
+// Small is the limit for tokens, lists, certificates and keys, in bytes.
+const Small = 16 << 20
+
+var (
+	// ErrTooLarge says that a text exceeds the caller's limit.
+	ErrTooLarge = errors.New("the input is larger than the limit")
+	// ErrNotText says that the input has a NUL character, or is neither UTF-8 nor UTF-16 with a byte-order mark.
+	ErrNotText = errors.New("the input is not valid UTF-8 text")
 )
 
-// Read reads a file and converts it with Decode. Errors include the path.
-func Read(path string) ([]byte, error) {
-	data, err := os.ReadFile(path)
+// Read is ReadFrom for the file at path.
+func Read(path string, limit int) (string, error) {
+	f, err := os.Open(path)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	text, err := Decode(data)
+	defer f.Close()
+	info, err := f.Stat()
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return "", err
 	}
-	return text, nil
+	if info.Size()/2-1 > int64(limit) { // too large even as UTF-16
+		return "", tooLarge(path, limit)
+	}
+	return ReadFrom(path, f, limit)
 }
 
-// Decode is ToUTF8, and also makes \n the line end.
-func Decode(data []byte) ([]byte, error) {
-	text, err := ToUTF8(data)
-	if err != nil {
-		return nil, err
-	}
-	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
-	return bytes.ReplaceAll(text, []byte("\r"), []byte("\n")), nil
-}
-
-// ToUTF8 returns the same characters as UTF-8, without a byte-order mark. Such a mark in data
-// shows whether the text is UTF-8 or UTF-16.
-func ToUTF8(data []byte) (_ []byte, err error) {
+// ReadFrom returns the text of r as UTF-8, without a byte-order mark. It keeps the line ends. The limit counts the bytes
+// of the result, so it is the same for each encoding. Errors begin with name.
+func ReadFrom(name string, r io.Reader, limit int) (string, error) {
+	decoded := transform.NewReader(r, transform.Chain(unicode.BOMOverride(transform.Nop), encoding.UTF8Validator))
+	data, err := io.ReadAll(io.LimitReader(decoded, int64(limit)+1))
+	valid, _, hasNUL := bytes.Cut(data, []byte{0})
 	switch {
-	case bytes.HasPrefix(data, []byte(markUTF8)):
-		data = data[len(markUTF8):]
-	case bytes.HasPrefix(data, []byte(markUTF16LE)):
-		data, err = fromUTF16(data[2:], binary.LittleEndian)
-	case bytes.HasPrefix(data, []byte(markUTF16BE)):
-		data, err = fromUTF16(data[2:], binary.BigEndian)
+	case len(data) > limit:
+		return "", tooLarge(name, limit)
+	case hasNUL || errors.Is(err, encoding.ErrInvalidUTF8):
+		line := 1 + strings.Count(UnifyLineEnds(string(valid)), "\n")
+		return "", fmt.Errorf("%s: line %d: %w: save it as UTF-8", name, line, ErrNotText)
+	case err != nil:
+		return "", fmt.Errorf("%s: %w", name, err)
 	}
-	if err != nil {
-		return nil, err
-	}
-	if bytes.IndexByte(data, 0) >= 0 {
-		return nil, errors.New("the input is binary data, or UTF-16 without a byte-order mark: save it as UTF-8 text")
-	}
-	if !utf8.Valid(data) {
-		return nil, errors.New("the input is not valid UTF-8 text: save it as UTF-8")
-	}
-	return data, nil
+	return string(data), nil
 }
 
-func fromUTF16(data []byte, order binary.ByteOrder) ([]byte, error) {
-	units := make([]uint16, len(data)/2)
-	for i := range units {
-		units[i] = order.Uint16(data[2*i:])
-	}
-	characters := utf16.Decode(units)
-	if !slices.Equal(utf16.Encode(characters), units) {
-		return nil, errors.New("the input is invalid UTF-16 (it has an unpaired surrogate): save it as UTF-8")
-	}
-	return []byte(string(characters)), nil
+func tooLarge(name string, limit int) error {
+	return fmt.Errorf("%s: %w of %.4g MiB", name, ErrTooLarge, float64(limit)/(1<<20))
 }
+
+// CR CR LF is what a second conversion to CRLF leaves.
+var lineEnds = strings.NewReplacer("\r\r\n", "\n", "\r\n", "\n", "\r", "\n")
+
+// UnifyLineEnds makes LF the end of each line.
+func UnifyLineEnds(text string) string { return lineEnds.Replace(text) }

@@ -1,43 +1,101 @@
 package textfile_test
 
 import (
+	"errors"
+	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+	"testing/iotest"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/saved"
 	"github.com/raft/raft/internal/textfile"
 )
 
-func TestDecodeEncodings(t *testing.T) {
-	for name, data := range map[string]string{
-		"as it is":                  "ä\nb\n",
-		"line ends of Windows":      "ä\r\nb\r\n",
-		"line ends of old Macs":     "ä\rb\r",
-		"UTF-8 with a mark":         "\xef\xbb\xbfä\nb\n",
-		"UTF-16, low byte first":    "\xff\xfe\xe4\x00\r\x00\n\x00b\x00\n\x00",
-		"UTF-16, high byte first":   "\xfe\xff\x00\xe4\x00\r\x00\n\x00b\x00\n",
-		"UTF-16, a mark, all mixed": "\xff\xfe\xe4\x00\n\x00b\x00\r\x00",
-	} {
-		got, err := textfile.Decode([]byte(data))
-		require.NoError(t, err, name)
-		require.Equal(t, "ä\nb\n", string(got), name)
+func file(t *testing.T, data string) string {
+	path := filepath.Join(t.TempDir(), "file")
+	require.NoError(t, os.WriteFile(path, []byte(data), 0o600))
+	return path
+}
+
+func TestEachFormGivesTheSameText(t *testing.T) {
+	for _, text := range []string{"", "a", "ä\n\nb\ufeff\ufffd\n", strings.Repeat("€😀a\n", 5000)} {
+		for form, data := range saved.Forms(text) {
+			got, err := textfile.Read(file(t, data), textfile.Small)
+			require.NoError(t, err, form)
+			require.Equal(t, text, textfile.UnifyLineEnds(got), form)
+			slowly, err := textfile.ReadFrom("pipe", iotest.OneByteReader(strings.NewReader(data)), textfile.Small)
+			require.NoError(t, err, form)
+			require.Equal(t, got, slowly, form)
+		}
 	}
 }
 
-func TestDecodeRefusesBinary(t *testing.T) {
-	for data, says := range map[string]string{
-		"a\x00b\x00":       "UTF-16 without a byte-order mark",
-		"\xff\xfe\x00\xd8": "unpaired surrogate",
-		"\xe4":             "not valid UTF-8",
+func TestLineEndsStayUntilTheyAreUnified(t *testing.T) {
+	const text = "a\r\nb\rc\r\r\nd\r\re\n"
+	got, err := textfile.Read(file(t, text), textfile.Small)
+	require.NoError(t, err)
+	require.Equal(t, text, got)
+	require.Equal(t, "a\nb\nc\nd\n\ne\n", textfile.UnifyLineEnds(got))
+}
+
+func TestInvalidTextIsRefused(t *testing.T) {
+	for _, tt := range []struct{ name, data, line string }{
+		{"Latin-1", "a\ncaf\xe9 au lait\n", "2"},
+		{"Latin-1 after a mark", "\ufeffa\r\n\rcaf\xe9 au lait", "3"},
+		{"cut inside a character", "a\xe2\x82", "1"},
+		{"far from the start", strings.Repeat("a\n", 9000) + "\xff", "9001"},
+		{"UTF-16 without a mark", "a\x00\n\x00b\x00", "1"},
+		{"UTF-32", "\xff\xfe\x00\x00a\x00\x00\x00", "1"},
 	} {
-		path := filepath.Join(t.TempDir(), "file")
-		require.NoError(t, os.WriteFile(path, []byte(data), 0o600))
-		_, err := textfile.Read(path)
-		require.ErrorContains(t, err, says)
-		require.ErrorContains(t, err, path)
+		path := file(t, tt.data)
+		_, err := textfile.Read(path, textfile.Small)
+		require.ErrorIs(t, err, textfile.ErrNotText, tt.name)
+		require.EqualError(t, err, path+": line "+tt.line+": the input is not valid UTF-8 text: save it as UTF-8", tt.name)
 	}
-	_, err := textfile.Read("missing")
+}
+
+func TestLimitIsTheSameInEachEncoding(t *testing.T) {
+	const limit = 1 << 16
+	for form, data := range saved.Forms(strings.Repeat("a", limit)) {
+		_, err := textfile.Read(file(t, data), limit)
+		require.NoError(t, err, form)
+		_, err = textfile.Read(file(t, data), limit-1)
+		require.ErrorIs(t, err, textfile.ErrTooLarge, form)
+	}
+}
+
+// endless never ends.
+type endless byte
+
+func (e endless) Read(p []byte) (int, error) {
+	for i := range p {
+		p[i] = byte(e)
+	}
+	return len(p), nil
+}
+
+func TestLargeInputIsRefusedWithTheLimit(t *testing.T) {
+	for _, in := range []endless{0, 'y'} {
+		_, err := textfile.ReadFrom("pipe", in, 1<<20)
+		require.EqualError(t, err, "pipe: the input is larger than the limit of 1 MiB")
+	}
+	backup := file(t, "\xff\xff")
+	require.NoError(t, os.Truncate(backup, 3<<20))
+	_, err := textfile.Read(backup, 1<<20)
+	require.EqualError(t, err, backup+": the input is larger than the limit of 1 MiB")
+}
+
+func TestFailedReadIsNoText(t *testing.T) {
+	_, err := textfile.Read(filepath.Join(t.TempDir(), "missing"), textfile.Small)
 	require.ErrorIs(t, err, os.ErrNotExist)
+
+	broken := errors.New("broken")
+	for _, before := range []string{"", "abc", "abc\xc3"} {
+		_, err = textfile.ReadFrom("pipe", io.MultiReader(strings.NewReader(before), iotest.ErrReader(broken)), textfile.Small)
+		require.ErrorIs(t, err, broken, "%q", before)
+	}
 }

@@ -297,7 +297,7 @@ func TestBatchEncodings(t *testing.T) {
 	}
 	w := request(t, httpapi.New(newFakeStore(), httpapi.Options{}), "POST", "/batch", utf16)
 	require.Equal(t, 400, w.Code)
-	require.Contains(t, errorIn(t, w.Body.String()), "UTF-16 without a byte-order mark")
+	require.Contains(t, errorIn(t, w.Body.String()), "not valid UTF-8 text")
 }
 
 func gets(keys ...string) []string {

@@ -60,7 +60,7 @@ func OpenAuthority(certFile, keyFile, name string) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	if a.trusted, err = authorities(certFile, []byte(c.cert)); err != nil {
+	if a.trusted, err = authorities(certFile, c.cert); err != nil {
 		return nil, err
 	}
 	for _, a.cert = range a.trusted {

@@ -7,7 +7,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/raft/raft/internal/textfile"
@@ -25,11 +24,11 @@ func LoadPair(certFile, keyFile string) (tls.Certificate, error) {
 
 // LoadCertificates reads all certificates in a file, which must have at least one.
 func LoadCertificates(file string) ([]*x509.Certificate, error) {
-	data, err := os.ReadFile(file)
+	text, err := readPEM(file)
 	if err != nil {
 		return nil, err
 	}
-	return authorities(file, data)
+	return authorities(file, text)
 }
 
 // LoadAuthorities reads CA certificates from a PEM file.
@@ -73,11 +72,11 @@ func poolOf(authorities []*x509.Certificate) *x509.CertPool {
 }
 
 func (f Files) pair(c contents) (tls.Certificate, error) {
-	cert, _, err := blocks(f.Cert, []byte(c.cert))
+	cert, _, err := blocks(f.Cert, c.cert)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	key, parts, err := blocks(f.Key, []byte(c.key))
+	key, parts, err := blocks(f.Key, c.key)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
@@ -96,8 +95,8 @@ func (f Files) pair(c contents) (tls.Certificate, error) {
 // authorities parses all certificates of a file, which must have at least one. If any certificate
 // is damaged, authorities returns an error. Skipping that certificate would hide the damage until a
 // member whose certificate this authority has signed is refused.
-func authorities(file string, data []byte) ([]*x509.Certificate, error) {
-	_, parts, err := blocks(file, data)
+func authorities(file, text string) ([]*x509.Certificate, error) {
+	_, parts, err := blocks(file, text)
 	if err != nil {
 		return nil, err
 	}
@@ -118,16 +117,18 @@ func authorities(file string, data []byte) ([]*x509.Certificate, error) {
 	return all, nil
 }
 
+func readPEM(file string) (string, error) {
+	text, err := textfile.Read(file, textfile.Small)
+	if errors.Is(err, textfile.ErrNotText) {
+		err = fmt.Errorf("%w. If it is in a binary form (DER or PFX), convert it to PEM, as with openssl x509 -inform der -in OLD -out NEW", err)
+	}
+	return text, err
+}
+
 // blocks returns the text of a PEM file in a form that package pem accepts, and its parts. It
 // returns an error for damaged parts, which package pem would silently skip.
-func blocks(file string, data []byte) (text []byte, parts []*pem.Block, err error) {
-	if bytes.HasPrefix(data, []byte{0x30, 0x82}) {
-		return nil, nil, fmt.Errorf("%s is in a binary form (DER or PFX): convert it to PEM, as with openssl x509 -inform der -in OLD -out NEW", file)
-	}
-	if text, err = textfile.Decode(data); err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", file, err)
-	}
-	lines := bytes.Split(text, []byte("\n"))
+func blocks(file, saved string) (text []byte, parts []*pem.Block, err error) {
+	lines := bytes.Split([]byte(textfile.UnifyLineEnds(saved)), []byte("\n"))
 	for i := range lines {
 		lines[i] = bytes.TrimSpace(lines[i])
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 	"sync"
 	"time"
@@ -28,13 +27,11 @@ type Files struct {
 type contents struct{ cert, key, ca string }
 
 func (f Files) read() (c contents, err error) {
-	read := func(path string) string {
-		if path == "" || err != nil {
-			return ""
+	read := func(path string) (text string) {
+		if path != "" && err == nil {
+			text, err = readPEM(path)
 		}
-		var data []byte
-		data, err = os.ReadFile(path)
-		return string(data)
+		return text
 	}
 	c = contents{cert: read(f.Cert), key: read(f.Key), ca: read(f.CA)}
 	return c, err
@@ -68,7 +65,7 @@ func (f Files) parse(c contents) (*credentials, error) {
 	if f.CA == "" {
 		return p, nil
 	}
-	known, err := authorities(f.CA, []byte(c.ca))
+	known, err := authorities(f.CA, c.ca)
 	if err != nil {
 		return nil, err
 	}

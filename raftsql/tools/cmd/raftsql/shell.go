@@ -1,7 +1,7 @@
 package main
 
 import (
-	"bytes"
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -13,7 +13,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/raft/raft/internal/cli"
 	"github.com/raft/raft/internal/cmdline"
@@ -69,30 +68,29 @@ func (s *session) readScript(args []string) (string, error) {
 	if len(args) > 0 {
 		return args[0], nil
 	}
-	in := s.In
+	name, source := "standard input", s.In
 	if s.file != "" && s.file != "-" {
 		f, err := os.Open(s.file)
 		if err != nil {
 			return "", err
 		}
 		defer f.Close()
-		in = f
+		name, source = s.file, f
 	}
-	const largestFile = 2 * largestScript // in UTF-16
-	data, err := io.ReadAll(io.LimitReader(in, largestFile+1))
-	switch {
-	case err != nil:
+	in := bufio.NewReader(source)
+	const magic = "SQLite format 3\x00"
+	start, err := in.Peek(len(magic))
+	if err != nil && err != io.EOF {
 		return "", err
-	case bytes.HasPrefix(data, []byte("SQLite format 3\x00")):
+	}
+	if string(start) == magic {
 		return "", errors.New(`this is a database, not SQL: open it with sqlite3, or pass it to "raftctl restore"`)
-	case len(data) > largestFile:
-		return "", errLargeScript
 	}
-	text, err := textfile.ToUTF8(data)
-	if err != nil {
-		return "", fmt.Errorf("line %d: %w", firstBadLine(data), err)
+	text, err := textfile.ReadFrom(name, in, largestScript)
+	if errors.Is(err, textfile.ErrTooLarge) {
+		err = fmt.Errorf("%s: %w", name, errLargeScript)
 	}
-	return unifyLineEnds(string(text)), nil
+	return unifyLineEnds(text), err
 }
 
 // quotedOrReturn matches a quoted text or name, a comment, or a line end with a carriage return.
@@ -109,16 +107,6 @@ func unifyLineEnds(script string) string {
 		}
 		return match
 	})
-}
-
-func firstBadLine(data []byte) (number int) {
-	for line := range bytes.Lines(data) {
-		number++
-		if !utf8.Valid(line) || bytes.ContainsRune(line, 0) {
-			break
-		}
-	}
-	return number
 }
 
 // runScript prints the answer, and returns it. It is nil if none has arrived.
