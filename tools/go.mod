@@ -8,7 +8,7 @@ go 1.26.0
 
 require (
 	github.com/bufbuild/protocompile v0.14.1 // generates raftpb
-	golang.org/x/exp v0.0.0-20261211212107-2c960c75c82f // compares the API with that of the releases
+	golang.org/x/exp v0.0.0-20261211212107-2c960c75c82f // compares the API with that of the last release
 	golang.org/x/tools v0.54.0 // vets the code for other systems
 	google.golang.org/protobuf v1.36.12 // generates raftpb
 )

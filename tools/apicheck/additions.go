@@ -2,63 +2,70 @@ package main
 
 import (
 	"go/types"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
 
-// unexplained compares the additions with the text of their list. It returns a complaint for each difference.
-func unexplained(added []string, list string) (complaints []string) {
-	listed := map[string]bool{}
-	for line := range strings.Lines(list) {
-		line = strings.TrimSpace(line)
-		if line == "" || strings.HasPrefix(line, "#") {
-			continue
-		}
-		name, fault, _ := strings.Cut(line, ":")
-		switch {
-		case listed[name]:
-			complaints = append(complaints, name+": listed twice")
-		case !slices.Contains(added, name):
-			complaints = append(complaints, name+": listed, but no addition to the last release")
-		case fault == "":
-			complaints = append(complaints, name+": listed without the fault that needs it")
-		}
-		listed[name] = true
+// unused returns the additions whose names occur in no page of the manual, no example, and no other package.
+// It leaves out types, which a program can use without naming them.
+func (a api) unused(added names, root string) ([]string, error) {
+	added = maps.Clone(added)
+	maps.DeleteFunc(added, func(_ string, o types.Object) bool { _, isType := o.(*types.TypeName); return isType })
+	root, err := filepath.Abs(root)
+	if err != nil {
+		return nil, err
 	}
-	for _, name := range added {
-		if !listed[name] {
-			complaints = append(complaints, name+": added, but not listed")
+	files := slices.Collect(maps.Values(a))[0].Fset // all packages share it
+	err = filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() || d.Name() == "CHANGELOG.md" {
+			return err
 		}
-	}
-	return complaints
+		isTest := strings.HasSuffix(path, "_test.go")
+		shows := filepath.Ext(path) == ".md" || isTest && strings.HasPrefix(d.Name(), "example")
+		if !shows && (isTest || filepath.Ext(path) != ".go") {
+			return nil
+		}
+		text, err := os.ReadFile(path)
+		words := word.FindAllString(string(text), -1)
+		maps.DeleteFunc(added, func(_ string, o types.Object) bool {
+			elsewhere := filepath.Dir(path) != filepath.Dir(files.Position(o.Pos()).Filename)
+			return (shows || elsewhere) && slices.Contains(words, o.Name())
+		})
+		return err
+	})
+	return slices.Sorted(maps.Keys(added)), err
 }
 
-// addedBy returns the names that only present has, in order.
-func (a api) addedBy(present api) (added []string) {
-	former := a.names()
-	for name := range present.names() {
-		if !former[name] {
-			added = append(added, name)
-		}
+var word = regexp.MustCompile(`\w+`)
+
+// addedBy returns the names that only present has.
+func (a api) addedBy(present api) names {
+	added := present.names()
+	for name := range a.names() {
+		delete(added, name)
 	}
-	slices.Sort(added)
 	return added
 }
 
-// names is a set of qualified names: of packages, their declarations, and the fields and methods of those.
-type names map[string]bool
+// names holds declarations, and their fields and methods, by their qualified names.
+type names map[string]types.Object
 
 // names returns all that programs can use. A type goes by its public name if it has one, so it may move behind an alias.
 func (a api) names() names {
 	all, hidden := names{}, a.reachable()
-	for path, p := range a {
-		all[path] = true
+	for path, loaded := range a {
+		p := loaded.Types
 		for _, name := range p.Scope().Names() {
 			o := p.Scope().Lookup(name)
 			if !o.Exported() {
 				continue
 			}
-			all[path+"."+name] = true
+			all[path+"."+name] = o
 			if to := target(p, name); to != nil {
 				delete(hidden, qualified(to))
 			}
@@ -88,6 +95,6 @@ func (a api) owns(path string) bool {
 
 func (n names) addMembers(owner string, t types.Type) {
 	for _, m := range members(t) {
-		n[owner+"."+m.Name()] = true
+		n[owner+"."+m.Name()] = m
 	}
 }

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -34,28 +36,10 @@ func TestAdditions(t *testing.T) {
 		{"a moved type", field + method, "", alias, field + method + "func F()", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			added := module(t, tt.formerP, tt.formerQ).addedBy(module(t, tt.p, tt.q))
+			added := slices.Sorted(maps.Keys(module(t, tt.formerP, tt.formerQ).addedBy(module(t, tt.p, tt.q))))
 			if got := strings.ReplaceAll(strings.Join(added, " "), "example.com/m/", ""); got != tt.want {
 				t.Errorf("got %q, want %q", got, tt.want)
 			}
 		})
-	}
-	if got := (api{}).addedBy(module(t, "", "")); len(got) != 1 {
-		t.Errorf("an added package gives %q", got)
-	}
-}
-
-func TestListOfAdditions(t *testing.T) {
-	for _, tt := range []struct{ list, want string }{
-		{"# a comment\n\np.F: rows get lost\n", ""},
-		{"", "p.F: added, but not listed"},
-		{"p.F", "p.F: listed without the fault that needs it"},
-		{"p.F: \n", "p.F: listed without the fault that needs it"},
-		{"p.F: one\np.F: two", "p.F: listed twice"},
-		{"p.F: one\np.G: two", "p.G: listed, but no addition to the last release"},
-	} {
-		if got := strings.Join(unexplained([]string{"p.F"}, tt.list), "\n"); got != tt.want {
-			t.Errorf("%q gives %q, want %q", tt.list, got, tt.want)
-		}
 	}
 }

@@ -13,8 +13,8 @@ func qualified(o *types.TypeName) string { return o.Pkg().Path() + "." + o.Name(
 func (a api) reachable() reachable {
 	r := reachable{}
 	for _, p := range a {
-		for _, name := range p.Scope().Names() {
-			if o := p.Scope().Lookup(name); o.Exported() {
+		for _, name := range p.Types.Scope().Names() {
+			if o := p.Types.Scope().Lookup(name); o.Exported() {
 				r.add(o.Type())
 			}
 		}

@@ -10,7 +10,7 @@ import (
 
 // Parse is for packages.Config.ParseFile. Imports look unused in its result, so ignore type errors.
 func Parse(files *token.FileSet, name string, text []byte) (*ast.File, error) {
-	file, err := parser.ParseFile(files, name, text, parser.SkipObjectResolution)
+	file, err := parser.ParseFile(files, name, text, parser.ParseComments|parser.SkipObjectResolution)
 	if err != nil {
 		return nil, err
 	}
