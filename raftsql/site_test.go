@@ -60,7 +60,7 @@ func (s site) transact(ctx context.Context, db *raftsql.DB, row int, cost time.D
 	return tx.Commit()
 }
 
-// Package compat runs this file alone, in old releases too. So it uses only the public API of 0.5, which cannot slow down Commit.
+// Package compat runs this file alone, in the last release too. So it uses only the public API, which cannot slow down Commit.
 func TestReport(t *testing.T) {
 	workload.Report(t, 24, func(t *testing.T, seed uint64) []workload.Outcome {
 		s, l := drawSite(seed)

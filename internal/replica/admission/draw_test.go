@@ -10,7 +10,7 @@ import (
 	"github.com/raft/raft/internal/testing/workload"
 )
 
-// Package compat runs this test in old releases too. So this file and harness_test.go use only the public API of 0.5.
+// Package compat runs this test in the last release too. So this file and harness_test.go must compile there, without the other files.
 func TestReport(t *testing.T) {
 	for name, kind := range map[string]struct {
 		seeds int

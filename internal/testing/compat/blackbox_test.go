@@ -10,29 +10,22 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/raft/raft/internal/testing/released"
 )
 
 // judged lists the directories whose old tests must pass.
 var judged = []string{"raftsql", "replica", "raftlog", "protocoltests", "."}
 
 func TestReleaseTests(t *testing.T) {
-	olds, next := checkOut(t, released.Last().Version)
-	old := olds[0]
+	old, next := checkOut(t)
 	for _, dir := range judged {
 		next.takeTests(t, old, dir)
 	}
-	next.takeDirectory(t, old, "docs")           // the old tests run the recipes that users copied from the old manual
-	const releases = "internal/testing/released" // the old tests have no samples of their own version
-	next.add(t, releases, glob(t, old.path(releases, "releases.txt"))...)
+	next.takeDirectory(t, old, "docs")                      // the old tests run the recipes that users copied from the old manual
+	next.takeDirectory(t, old, "internal/testing/released") // they have no samples of their own version
 	for _, dir := range judged {
 		t.Run(dir, func(t *testing.T) {
-			if _, err := os.Stat(old.path(dir)); os.IsNotExist(err) {
-				t.Skipf("%s has no such package", old.version)
-			}
 			t.Parallel()
-			list := slices.DeleteFunc(listed(t), func(e exception) bool { return e.version != old.version || e.dir != dir || e.isWorkload() })
+			list := slices.DeleteFunc(listed(t), func(e exception) bool { return e.dir != dir || e.isWorkload() })
 			got := next.testWith(t, dir, list)
 			skipped := got.with("skip")
 			t.Logf("%d tests of %s pass on %s, with %d exceptions. %d skip themselves at the quick size: %s",
@@ -41,7 +34,7 @@ func TestReleaseTests(t *testing.T) {
 				t.Errorf("tests of %s fail on %s:\n%s", old.version, next.version, got.failures())
 			}
 			for _, e := range next.stale(t, dir, list) {
-				t.Errorf("exceptions.txt: %s does not need its exception: %s", e.test, e.reason)
+				t.Errorf("exceptions.txt: %s does not need its exception: %s", e.test, e.change)
 			}
 		})
 	}
@@ -61,9 +54,7 @@ func (tr tree) takeTests(t *testing.T, old tree, dir string) {
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.PackageClauseOnly)
 		require.NoError(t, err)
-		// In 0.5, the black-box tests of the core need helpers of the other ones.
-		whole := dir == "protocoltests" || (old.version == "0.5" && dir == ".")
-		if strings.HasSuffix(file.Name.Name, "_test") || whole {
+		if strings.HasSuffix(file.Name.Name, "_test") || dir == "protocoltests" {
 			tr.add(t, dir, name)
 		}
 	}

@@ -11,21 +11,19 @@ import (
 )
 
 func TestReleaseCalls(t *testing.T) {
-	olds, next := checkOutForJudges(t)
+	old, next := checkOutForJudges(t)
 	got := next.judgeCalls(t)
-	for _, old := range olds {
-		served := map[string][]string{}
-		for _, name := range old.judgeCalls(t).passedLeaves() {
-			top, _, _ := strings.Cut(name, "/")
-			served[top] = append(served[top], name)
-		}
-		require.NotEmpty(t, served, "no test passes on %s", old.version)
-		for _, top := range slices.Sorted(maps.Keys(served)) {
-			broken := slices.DeleteFunc(slices.Clone(served[top]), func(name string) bool { return got.ends[name] == "pass" })
-			t.Logf("%s: %d pass on %s, and %d of them do not on %s", top, len(served[top]), old.version, len(broken), next.version)
-			for _, name := range broken[:min(3, len(broken))] {
-				t.Errorf("%s passes on %s, but not on %s:\n%s", name, old.version, next.version, cmp.Or(got.excerpt(name), "it has not run"))
-			}
+	served := map[string][]string{}
+	for _, name := range old.judgeCalls(t).passedLeaves() {
+		top, _, _ := strings.Cut(name, "/")
+		served[top] = append(served[top], name)
+	}
+	require.NotEmpty(t, served, "no test passes on %s", old.version)
+	for _, top := range slices.Sorted(maps.Keys(served)) {
+		broken := slices.DeleteFunc(slices.Clone(served[top]), func(name string) bool { return got.ends[name] == "pass" })
+		t.Logf("%s: %d pass on %s, and %d of them do not on %s", top, len(served[top]), old.version, len(broken), next.version)
+		for _, name := range broken[:min(3, len(broken))] {
+			t.Errorf("%s passes on %s, but not on %s:\n%s", name, old.version, next.version, cmp.Or(got.excerpt(name), "it has not run"))
 		}
 	}
 }

@@ -16,18 +16,18 @@ import (
 	"github.com/raft/raft/internal/testing/tier"
 )
 
-var kindsOfReasons = []string{"wrong result", "settled case", "wording", "moved internal"}
-
 // exception is a line of exceptions.txt.
 type exception struct {
-	version, dir, test, reason string
+	dir, test string
+	// change is the title of an entry in the changelog.
+	change string
 	// from is a text that becomes to. Without one, the test is left out.
 	from, to string
 }
 
 func (e exception) isFile() bool { return strings.HasSuffix(e.test, "_test.go") }
 
-func (e exception) isRewording() bool { return strings.HasPrefix(e.reason, "wording:") && e.from != "" }
+func (e exception) isRewording() bool { return !e.isFile() && e.from != "" }
 
 // isWorkload reports whether it names a seed or a kind of workloads. Those vary by chance, so the line never counts as stale.
 func (e exception) isWorkload() bool {
@@ -36,9 +36,12 @@ func (e exception) isWorkload() bool {
 }
 
 func listed(t *testing.T) (list []exception) {
+	last := released.Last().Version
+	news, _, found := strings.Cut(read(t, root+"/CHANGELOG.md"), "\n## "+last+" ")
+	require.True(t, found, "CHANGELOG.md has no heading for %s", last)
 	for line := range strings.SplitSeq(read(t, "exceptions.txt"), "\n") {
 		if line != "" && !strings.HasPrefix(line, "#") {
-			e, err := parseException(line)
+			e, err := parseException(line, news)
 			require.NoError(t, err, "exceptions.txt: %s", line)
 			list = append(list, e)
 		}
@@ -46,25 +49,23 @@ func listed(t *testing.T) (list []exception) {
 	return list
 }
 
-func parseException(line string) (exception, error) {
+// parseException takes the part of the changelog above the last release.
+func parseException(line, news string) (exception, error) {
 	subject, rest, _ := strings.Cut(line, " | ")
-	reason, change, changes := strings.Cut(rest, " | ")
-	kind, why, _ := strings.Cut(reason, ": ")
-	from, to, hasArrow := strings.Cut(change, " => ")
+	change, replacement, replaces := strings.Cut(rest, " | ")
+	from, to, hasArrow := strings.Cut(replacement, " => ")
 	names := strings.Fields(subject)
 	switch {
-	case len(names) != 3:
-		return exception{}, errors.New("a line must begin with a version, a directory and a test")
-	case !slices.ContainsFunc(released.All(), func(r released.Release) bool { return r.Version == names[0] }):
-		return exception{}, fmt.Errorf("%s is no release", names[0])
-	case !slices.Contains(judged, names[1]) && reporters[names[1]] == nil:
+	case len(names) != 2:
+		return exception{}, errors.New("a line must begin with a directory and a test")
+	case !slices.Contains(judged, names[0]) && reporters[names[0]] == nil:
 		return exception{}, fmt.Errorf("the directory must be one of %q, or name some workloads", judged)
-	case !slices.Contains(kindsOfReasons, kind) || why == "":
-		return exception{}, fmt.Errorf("the reason must be one of %q, with a colon and an explanation", kindsOfReasons)
-	case changes && (!hasArrow || from == ""):
-		return exception{}, errors.New("a change must have the form OLD => NEW")
+	case !strings.Contains(news, "\n* **"+change+".**"):
+		return exception{}, fmt.Errorf("since the last release, the changelog has no entry that begins with **%s.**", change)
+	case replaces && (!hasArrow || from == ""):
+		return exception{}, errors.New("a replacement must have the form OLD => NEW")
 	}
-	return exception{version: names[0], dir: names[1], test: names[2], reason: reason, from: from, to: to}, nil
+	return exception{dir: names[0], test: names[1], change: change, from: from, to: to}, nil
 }
 
 // testWith runs the tests of a directory with exceptions. It restores their files afterwards.
@@ -150,27 +151,30 @@ var testFunction = regexp.MustCompile(`(?m)^func ((?:Test|Example|Fuzz)\w*)`)
 
 func TestExceptionsAreWellFormed(t *testing.T) {
 	listed(t)
+	const news = "## Unreleased\n\n* **Ticks are shorter.** A leader is replaced sooner. **Raise `Tick` on slow links.**\n"
 	for line, says := range map[string]string{
-		"0.5 replica | wording: why":               "must begin with",
-		"0.0 replica TestA | wording: why":         "no release",
-		"0.5 raftpb TestA | wording: why":          "the directory",
-		"0.5 replica TestA | documented: why":      "the reason",
-		"0.5 replica TestA | wording":              "the reason",
-		"0.5 replica TestA | wording: why | a > b": "a change",
+		"replica | Ticks are shorter":                "must begin with",
+		"raftpb TestA | Ticks are shorter":           "the directory",
+		"replica TestA":                              "the changelog",
+		"replica TestA | Ticks":                      "the changelog",
+		"replica TestA | Raise `Tick` on slow links": "the changelog",
+		"replica TestA | Ticks are shorter | a > b":  "a replacement",
 	} {
-		_, err := parseException(line)
+		_, err := parseException(line, news)
 		assert.ErrorContains(t, err, says, line)
 	}
+	got, err := parseException("replica TestA | Ticks are shorter | 50 => 20", news)
+	require.NoError(t, err)
+	assert.Equal(t, exception{dir: "replica", test: "TestA", change: "Ticks are shorter", from: "50", to: "20"}, got)
 }
 
 func TestRewordingsMustBeNeeded(t *testing.T) {
 	tier.Nightly(t)
 	tr := sample(t, `t.Run("b", (*testing.T).Fail); t.Run("c", func(t *testing.T) { t.Log("old") })`)
-	const reason = "wording: why"
-	needed := []exception{{test: "TestA/b", reason: reason, from: "Fail", to: "Helper"}}
+	needed := []exception{{test: "TestA/b", from: "Fail", to: "Helper"}}
 	needless := []exception{
-		{test: "TestA/b", reason: reason, from: "missing", to: "new"},
-		{test: "TestA/c", reason: reason, from: "old", to: "new"},
+		{test: "TestA/b", from: "missing", to: "new"},
+		{test: "TestA/c", from: "old", to: "new"},
 	}
 	assert.Equal(t, needless, tr.stale(t, "p", slices.Concat(needed, needless)))
 }

@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -11,7 +10,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/released"
 	"github.com/raft/raft/internal/testing/tier"
 )
 
@@ -50,7 +48,7 @@ func TestSeeds(t *testing.T) {
 	if !*judging {
 		t.Skip("run .ci/long seeds")
 	}
-	old, next := releasedTree(t, cmp.Or(*oldFlag, released.Last().Version)), tree{version: workingTree, dir: root}
+	old, next := releasedTree(t), tree{version: workingTree, dir: root}
 	for dir, patterns := range judgeFiles {
 		for _, pattern := range patterns {
 			old.add(t, dir, glob(t, filepath.Join(root, dir, pattern))...)
@@ -70,17 +68,17 @@ func TestSeeds(t *testing.T) {
 			if len(harmed) == 0 {
 				j.run(t, old, 0, "NoTest") // otherwise only a rare seed would show that it does not compile there
 			}
-			for _, seed := range j.losses(t, old, next, got, withoutExceptions(t, old, harmed)) {
+			for _, seed := range j.losses(t, old, next, got, withoutExceptions(t, harmed)) {
 				t.Errorf("%s is served worse than by %s, in the mean of %d runs:\n%s", seed, old.version, runsPerFreshLoss, got.excerpt(seed))
 			}
 		})
 	}
 }
 
-func withoutExceptions(t *testing.T, old tree, seeds []string) []string {
+func withoutExceptions(t *testing.T, seeds []string) []string {
 	for _, e := range listed(t) {
-		if i := slices.Index(seeds, e.test); i >= 0 && e.version == old.version {
-			t.Logf("%s may be served worse: %s", e.test, e.reason)
+		if i := slices.Index(seeds, e.test); i >= 0 {
+			t.Logf("%s may be served worse: %s", e.test, e.change)
 			seeds = slices.Delete(seeds, i, i+1)
 		}
 	}

@@ -19,35 +19,25 @@ const (
 )
 
 var (
-	judging       = flag.Bool("judge", false, "let released versions judge the new one")
-	oldFlag       = flag.String("old", "", "the only release that judges")
-	newFlag       = flag.String("new", "", "a release that is judged instead of the working tree")
+	judging       = flag.Bool("judge", false, "let the last release judge the working tree")
 	workloadsFlag = flag.String("workloads", "", "a pattern for the workloads to run, such as TestReport/import/^5$")
 )
 
 // tree is a temporary copy of a version.
 type tree struct{ version, dir string }
 
-// checkOut returns the trees that the flags ask for. By default, the old ones are those of these versions.
-func checkOut(t *testing.T, versions ...string) (olds []tree, next tree) {
+// checkOut returns the last release and the working tree.
+func checkOut(t *testing.T) (old, next tree) {
 	if !*judging {
 		t.Skip("run .ci/long last-release")
 	}
 	t.Parallel()
-	if *oldFlag != "" {
-		versions = []string{*oldFlag}
-	}
-	for _, version := range versions {
-		olds = append(olds, releasedTree(t, version))
-	}
-	if *newFlag != "" {
-		return olds, releasedTree(t, *newFlag)
-	}
-	return olds, presentTree(t)
+	return releasedTree(t), presentTree(t)
 }
 
-func releasedTree(t *testing.T, version string) tree {
-	return tree{version: version, dir: released.Source(t, released.Commit(version))}
+func releasedTree(t *testing.T) tree {
+	last := released.Last()
+	return tree{version: last.Version, dir: released.Source(t, last.Commit)}
 }
 
 // presentTree includes the changes that are not committed.
@@ -83,14 +73,11 @@ func (tr tree) install(t *testing.T, dir string, patterns ...string) {
 	}
 }
 
-// checkOutForJudges returns trees that have the present helpers for seeds. They are the last release,
-// and 0.5 as a second baseline.
-func checkOutForJudges(t *testing.T) (olds []tree, next tree) {
-	olds, next = checkOut(t, "0.5", released.Last().Version)
-	for _, tr := range append(olds, next) {
-		tr.install(t, "internal/testing/tier", "internal/testing/tier/*.go")
-	}
-	return olds, next
+// checkOutForJudges gives the last release the present helpers for seeds.
+func checkOutForJudges(t *testing.T) (old, next tree) {
+	old, next = checkOut(t)
+	old.install(t, "internal/testing/tier", "internal/testing/tier/*.go")
+	return old, next
 }
 
 func glob(t *testing.T, pattern string) []string {

@@ -3,7 +3,6 @@ package compat
 import (
 	"encoding/json"
 	"maps"
-	"os"
 	"path"
 	"slices"
 	"testing"
@@ -27,35 +26,26 @@ var reporters = map[string][]string{
 }
 
 func TestReleaseWorkloads(t *testing.T) {
-	olds, next := checkOutForJudges(t)
-	for _, tr := range append(olds, next) {
-		tr.install(t, "internal/testing/workload", "internal/testing/workload/*.go")
-		require.NoError(t, os.Remove(tr.path("internal/testing/workload/judge.go")))
-	}
+	old, next := checkOutForJudges(t)
+	old.install(t, "internal/testing/workload", "internal/testing/workload/*.go")
 	for name, files := range reporters {
 		t.Run(name, func(t *testing.T) {
 			dir := name + "/reporter"
-			for _, tr := range append(olds, next) {
-				tr.install(t, dir, files...)
-			}
+			old.install(t, dir, files...)
+			next.install(t, dir, files...)
 			t.Parallel()
-			got := next.report(t, dir, reporting, *workloadsFlag)
-			for _, old := range olds {
-				t.Run(old.version, func(t *testing.T) {
-					t.Parallel()
-					compareWorkloads(t, dir, old, next, got)
-				})
-			}
+			compareWorkloads(t, dir, old, next)
 		})
 	}
 }
 
-func compareWorkloads(t *testing.T, dir string, old, next tree, got report) {
+func compareWorkloads(t *testing.T, dir string, old, next tree) {
+	got := next.report(t, dir, reporting, *workloadsFlag)
 	found := compare(old.report(t, dir, reporting, *workloadsFlag), got)
 	t.Logf("old is %s, new is %s\n%s", old.version, next.version, found.summary)
 	for _, e := range listed(t) {
-		if e.version == old.version && e.dir == path.Dir(dir) && e.isWorkload() {
-			t.Logf("%s may be served worse: %s", e.test, e.reason)
+		if e.dir == path.Dir(dir) && e.isWorkload() {
+			t.Logf("%s may be served worse: %s", e.test, e.change)
 			maps.DeleteFunc(found.losses, func(c class, _ string) bool { return c.test == e.test })
 		}
 	}

@@ -163,7 +163,7 @@ func (c *cluster) unplug(id uint64, d time.Duration) {
 	}
 }
 
-// freeze mutes a host, and stops its worker at the next command. In 0.5, it only mutes.
+// freeze mutes a host, and stops its worker at the next command.
 func (c *cluster) freeze(id uint64, d time.Duration) {
 	c.machines[id].frozenUntil.Store(time.Now().Add(d).UnixNano())
 	c.mute(id, d)

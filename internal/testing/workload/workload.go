@@ -1,6 +1,6 @@
 // Package workload draws callers from a seed, runs them in virtual time, and counts how their calls end.
 //
-// Package compat copies it into old releases. So all files but judge.go use only the public API of 0.5.
+// Package compat copies it into the last release, so it must compile there too.
 package workload
 
 import (

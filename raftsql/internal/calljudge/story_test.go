@@ -1,7 +1,7 @@
 // Package calljudge_test draws calls of database/sql, and judges their results.
 //
-// The long check "last-release" copies this directory into earlier versions, and runs the same seeds there. So it may
-// use only package tier, and the public API of version 0.5.
+// The long check "last-release" copies this directory into the last release, and runs the same seeds there. So it may
+// use only package tier, and the public API of that release.
 package calljudge_test
 
 import (
