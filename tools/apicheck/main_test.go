@@ -62,8 +62,8 @@ func TestCheck(t *testing.T) {
 		{"a new type", p(""), p("type T int"), "", ""},
 		{"a use in its own package", p(""), with("p/use.go", "package p; var _ = Open"), "", unused},
 		{"a use in a test", p(""), with("r/r_test.go", "package r; var _ = p.Open"), "", unused},
-		{"a longer name in the manual", p(""), with("docs/p.md", "Call `p.OpenAll`."), "", unused},
-		{"a use in the manual", p(""), with("docs/p.md", "Call `p.Open`."), "", ""},
+		{"a longer name in the manual", p(""), with("p.md", "Call `p.OpenAll`."), "", unused},
+		{"a use in the manual", p(""), with("p.md", "Call `p.Open`."), "", ""},
 		{"a use in an example", p(""), with("p/example_test.go", "package p_test; var _ = p.Open"), "", ""},
 		{"a use in another package", p(""), with("r/r.go", `package r; import "example.com/m/p"; var _ = p.Open`), "", ""},
 	} {
