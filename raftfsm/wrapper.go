@@ -37,7 +37,7 @@ type Command struct {
 	Data []byte
 	Time int64 // in Unix nanoseconds
 	// Former selects the legacy encoding, which omits Time. Set it only during an upgrade, while some member still
-	// runs a wrapper that knows only that encoding: see docs/upgrading.md#raftfsm.
+	// runs a wrapper that knows only that encoding: see docs/upgrading.md#from-an-older-release.
 	Former bool
 }
 

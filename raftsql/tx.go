@@ -28,6 +28,7 @@ type Tx struct {
 
 // Now returns the transaction's timestamp in UTC, taken from the clock of the member that runs the transaction. It is
 // never before the timestamp of an earlier command, as long as the members' clocks differ by at most two seconds.
+// SQL's 'now' reads the clock at each statement, so pass Now where two times must be equal.
 func (tx *Tx) Now() time.Time { return tx.now }
 
 // Exec runs one or more statements.
