@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/advice"
+	"github.com/raft/raft/internal/cmdline"
 	"github.com/raft/raft/rafttest"
 )
 
@@ -52,7 +53,7 @@ func parseExplore(args []string, std streams) (*exploreFlags, error) {
 	var states uint64
 	var parallel int
 	set.Func("bounds", "", bounds.Set)
-	durationVar(set, &f.limit, "for", 0)
+	cmdline.DurationVar(set, &f.limit, "for", 0)
 	numberVar(set, &states, "states", 0)
 	countVar(set, &parallel, "parallel", runtime.GOMAXPROCS(0))
 	set.StringVar(&f.out, "out", defaultOut, "")

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raft/raft/internal/cmdline"
 	"github.com/raft/raft/rafttest"
 )
 
@@ -34,7 +35,7 @@ func parseFlags(set *flag.FlagSet, args []string) error {
 	return err
 }
 
-// numberVar, countVar and durationVar define flags whose errors name the allowed values.
+// numberVar and countVar define flags whose errors name the allowed values.
 func numberVar(set *flag.FlagSet, to *uint64, name string, standard uint64) {
 	parse := func(text string) (uint64, error) { return strconv.ParseUint(text, 10, 64) }
 	parsedVar(set, to, name, standard, parse, fmt.Sprintf("want a number from 0 to %d", uint64(open)))
@@ -42,10 +43,6 @@ func numberVar(set *flag.FlagSet, to *uint64, name string, standard uint64) {
 
 func countVar(set *flag.FlagSet, to *int, name string, standard int) {
 	parsedVar(set, to, name, standard, strconv.Atoi, "want a number, such as 3")
-}
-
-func durationVar(set *flag.FlagSet, to *time.Duration, name string, standard time.Duration) {
-	parsedVar(set, to, name, standard, time.ParseDuration, "want a duration, such as 90s or 5m")
 }
 
 func parsedVar[T any](set *flag.FlagSet, to *T, name string, standard T, parse func(string) (T, error), want string) {
@@ -81,7 +78,7 @@ const specHelp = `  -members N     initial number of members, 1 to 9            
 
 func (s *spec) register(set *flag.FlagSet) {
 	countVar(set, &s.members, "members", 0)
-	durationVar(set, &s.duration, "time", 0)
+	cmdline.DurationVar(set, &s.duration, "time", 0)
 	set.Var(&s.faults, "faults", "")
 }
 

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raft/raft/internal/cmdline"
 	"github.com/raft/raft/internal/testing/mutants"
 )
 
@@ -75,9 +76,9 @@ func parseMutants(args []string, std streams) (*mutantFlags, error) {
 	set.BoolVar(&others, "others", false, "")
 	set.BoolVar(&all, "all", false, "")
 	set.BoolVar(&f.list, "list", false, "")
-	durationVar(set, &f.limit, "for", time.Minute)
-	durationVar(set, &f.shrink, "shrink", time.Minute)
-	durationVar(set, &f.explored, "explore", time.Minute)
+	cmdline.DurationVar(set, &f.limit, "for", time.Minute)
+	cmdline.DurationVar(set, &f.shrink, "shrink", time.Minute)
+	cmdline.DurationVar(set, &f.explored, "explore", time.Minute)
 	countVar(set, &f.parallel, "parallel", runtime.GOMAXPROCS(0))
 	numberVar(set, &f.control, "control", 10_000)
 	set.StringVar(&f.root, "root", "", "")

@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/raft/raft/internal/cmdline"
 	"github.com/raft/raft/rafttest"
 )
 
@@ -55,10 +56,10 @@ func parseRun(args []string, std streams) (*runFlags, error) {
 	var seed uint64
 	numberVar(set, &seed, "seed", 0)
 	set.Var(&f.seeds, "seeds", "")
-	durationVar(set, &f.limit, "for", 0)
+	cmdline.DurationVar(set, &f.limit, "for", 0)
 	countVar(set, &f.parallel, "parallel", runtime.GOMAXPROCS(0))
 	countVar(set, &f.maxFailures, "failures", 1)
-	durationVar(set, &f.shrink, "shrink", time.Minute)
+	cmdline.DurationVar(set, &f.shrink, "shrink", time.Minute)
 	set.StringVar(&f.out, "out", defaultOut, "")
 	set.BoolVar(&f.json, "json", false, "")
 	set.BoolVar(&f.machine, "machine", false, "")

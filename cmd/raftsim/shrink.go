@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/raft/raft/internal/cmdline"
 	"github.com/raft/raft/rafttest"
 )
 
@@ -27,7 +28,7 @@ func shrinkCommand(ctx context.Context, args []string, std streams) (int, error)
 	set := newFlags("shrink", shrinkUsage, std)
 	var limit time.Duration
 	var out string
-	durationVar(set, &limit, "for", time.Minute)
+	cmdline.DurationVar(set, &limit, "for", time.Minute)
 	set.StringVar(&out, "out", defaultOut, "")
 	src, err := parseSource(set, args, nil)
 	switch {

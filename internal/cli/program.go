@@ -9,7 +9,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/raft/raft/internal/cmdline"
 )
@@ -128,14 +127,4 @@ func (p *Program[S]) checkCount(c *Command[S], args []string) error {
 		return Usagef("an argument is empty")
 	}
 	return nil
-}
-
-// Duration returns the parser of a flag that sets d.
-func Duration(d *time.Duration) func(string) error {
-	return func(text string) (err error) {
-		if *d, err = time.ParseDuration(text); err != nil || *d <= 0 {
-			return errors.New("expected a positive number and a unit, such as 90s or 5m")
-		}
-		return nil
-	}
 }

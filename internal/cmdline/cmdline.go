@@ -2,11 +2,13 @@
 package cmdline
 
 import (
+	"errors"
 	"flag"
 	"io/fs"
 	"os"
 	"runtime"
 	"strings"
+	"time"
 	"unicode"
 )
 
@@ -35,6 +37,29 @@ func Items(list string) []string {
 	return strings.FieldsFunc(list, func(r rune) bool {
 		return r == ',' || r == ';' || unicode.IsSpace(r) || r == '\ufeff' // a byte-order mark
 	})
+}
+
+// DurationVar is like FlagSet.DurationVar, which says only "parse error" if the unit is missing.
+func DurationVar(set *flag.FlagSet, to *time.Duration, name string, standard time.Duration) {
+	*to = standard
+	set.Func(name, "", func(text string) error { return setDuration(to, text) })
+}
+
+// PositiveDuration returns the parser of a flag that sets a duration above zero, for FlagSet.Func.
+func PositiveDuration(to *time.Duration) func(string) error {
+	return func(text string) error {
+		if setDuration(to, text) != nil || *to <= 0 {
+			return errors.New("expected a positive number and a unit, such as 90s or 5m")
+		}
+		return nil
+	}
+}
+
+func setDuration(to *time.Duration, text string) (err error) {
+	if *to, err = time.ParseDuration(text); err != nil {
+		return errors.New("want a duration, such as 90s or 5m")
+	}
+	return nil
 }
 
 // IsTerminal reports whether a stream is a terminal, or another character device than /dev/null.

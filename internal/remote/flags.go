@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/raft/raft/internal/cli"
 	"github.com/raft/raft/internal/cmdline"
 )
 
@@ -48,7 +47,7 @@ func (f *Flags) Define(set *flag.FlagSet, getenv func(string) string) {
 	set.StringVar(&f.key, "key", "", "a `FILE` with the private key of the client certificate")
 	set.BoolVar(&f.insecureToken, "insecure-token", false, "allow sending the token to remote servers over plain http")
 	set.Func("group", "the `NUMBER` of the Raft group, on a multi-group Host", f.addGroups)
-	set.Func("timeout", "give up after this `TIME`; by default, long calls end if they stall", cli.Duration(&f.Timeout))
+	set.Func("timeout", "give up after this `TIME`; by default, long calls end if they stall", cmdline.PositiveDuration(&f.Timeout))
 }
 
 // HasURLFlag reports whether the command line names a URL.
