@@ -111,6 +111,11 @@ func TestServiceMovesBackAndForth(t *testing.T) {
 	})
 }
 
+func setAsFormer(t *testing.T, m *Member, key string) {
+	_, err := m.Do(t.Context(), Command{Data: []byte(key + "=former"), Former: true})
+	require.NoError(t, err)
+}
+
 func TestMoveIsRefused(t *testing.T) {
 	for _, tc := range []struct {
 		name    string

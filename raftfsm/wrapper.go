@@ -36,8 +36,8 @@ type Member = replica.Member[*Machine, Command, any]
 type Command struct {
 	Data []byte
 	Time int64 // in Unix nanoseconds
-	// Former selects the legacy encoding, which omits Time. Set it only during an upgrade, while some member still
-	// runs a wrapper that knows only that encoding: see docs/upgrading.md#from-an-older-release.
+	// Former marks a stored command that has no header and no Time, as the wrapper of 0.6 wrote it.
+	// It exists so that such logs replay. Leave it false in new commands.
 	Former bool
 }
 
@@ -71,9 +71,8 @@ func (c *Command) UnmarshalBinary(encoded []byte) error {
 // new cluster, whose log starts over. It is part of the replicated state, so a command gets the same index and term
 // on every member and in every replay.
 //
-// For compatibility, Progress stays zero until [Move] is called, or a command in the current encoding
-// (Command.Former is false) is applied. Until then, a Machine behaves exactly like a wrapper that knows only
-// the legacy encoding.
+// Progress stays zero until [Move] is called, or a command without Former is applied. Until then, stored commands
+// with Former get the indexes and terms that the wrapper of 0.6 gave them.
 type Progress struct {
 	Offset  replica.Position // added to a log entry's index and term before the FSM sees them
 	Last    replica.Position // upper bound on the indexes and terms that the FSM has seen
@@ -114,7 +113,7 @@ func (p Progress) next(at replica.Position, c Command) Progress {
 	return p
 }
 
-// writeProgress writes the header of a snapshot. A zero progress has none, so the former wrapper can read the snapshot.
+// writeProgress writes the header of a snapshot. A zero progress has none, like a stored snapshot of the former wrapper.
 func writeProgress(w io.Writer, p Progress) error {
 	if !p.begun() {
 		return nil
