@@ -64,7 +64,7 @@ func TestBackoffEndsAtEachRestart(t *testing.T) {
 	}, slow)
 }
 
-// A peer of version 0.10 sends no instance.
+// The peer has not restarted, so its instance stays the same.
 func TestBackoffEndsAfterAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := arrivals{cfg: &Config{DialTimeout: DefaultDialTimeout, BackoffMax: DefaultBackoffMax, IdleTimeout: DefaultIdleTimeout}}

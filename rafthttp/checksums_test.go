@@ -63,13 +63,12 @@ func eachFlip(text []byte) iter.Seq[*bufio.Reader] {
 }
 
 func TestFlippedBitChangesNoHandshake(t *testing.T) {
-	h := hello{cluster: testCluster, from: 1, to: 2, kind: kindBulk, url: "http://one", checks: true}
+	h := hello{cluster: testCluster, from: 1, to: 2, kind: kindBulk, url: "http://one", reportInterval: time.Second}
 	var request bytes.Buffer
 	for answer := range eachFlip(h.accepted(1000)) {
 		request.Reset()
-		if limit, checks, err := h.exchange(&request, answer, &url.URL{Host: "two"}); err == nil {
+		if limit, err := h.exchange(&request, answer, &url.URL{Host: "two"}); err == nil {
 			require.Equal(t, 1000, limit)
-			require.True(t, checks)
 		}
 	}
 	m, accepted := receiver(t), 0
@@ -80,6 +79,7 @@ func TestFlippedBitChangesNoHandshake(t *testing.T) {
 		}
 		if in, err := m.accept(r); err == nil {
 			m.release(in)
+			in.instance, in.reportInterval = h.instance, h.reportInterval // the sum does not cover these
 			require.Equal(t, h, in.hello)
 			accepted++
 		}
@@ -90,8 +90,7 @@ func TestFlippedBitChangesNoHandshake(t *testing.T) {
 func TestChecksumsTellASlowLinkFromASilentOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sender, receiver := net.Pipe()
-		c := newConn(receiver, receiver, 1000, time.Second, 0)
-		c.beginChecks(receiver, nil)
+		in := checkedFrames(receiver, receiver, 1000, time.Second, nil)
 		go func() {
 			for piece := range slices.Chunk(new(checked.Encoder).Append(nil, bytes.Repeat(ping, 100)), 10) {
 				time.Sleep(time.Second / 2)
@@ -99,10 +98,10 @@ func TestChecksumsTellASlowLinkFromASilentOne(t *testing.T) {
 			}
 		}()
 		for range 100 {
-			_, err := c.in.next()
+			_, err := in.next()
 			require.NoError(t, err)
 		}
-		_, err := c.in.next()
+		_, err := in.next()
 		require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 	})
 }

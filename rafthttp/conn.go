@@ -46,31 +46,22 @@ type conn struct {
 	maxFrame int
 }
 
-// newConn wraps c after the handshake. r reads from c, possibly through a buffer. limit is the
-// largest frame that is accepted. Each 64 KiB must arrive within readTimeout.
-func newConn(c net.Conn, r io.Reader, limit int, readTimeout, writeTimeout time.Duration) *conn {
-	resetDeadline := func() {
-		// Ignore the error: if the connection is closed, the next read fails, too.
-		_ = c.SetReadDeadline(time.Now().Add(readTimeout))
-	}
-	return &conn{Conn: c, out: c, in: newFrameReader(r, limit, resetDeadline), writeTimeout: writeTimeout}
-}
-
-// beginChecks adds checksums in both directions. r is the reader of newConn, from which no frame was read yet.
-func (c *conn) beginChecks(r io.Reader, garbled func()) {
-	r = patientReader{Reader: r, resetDeadline: c.in.resetDeadline}
-	c.in = newFrameReader(checked.NewReader(r, c.in.br.Size(), garbled), c.in.max, c.in.resetDeadline)
-	c.out = &checked.Writer{To: c.out}
+// checkedFrames reads the frames that follow the handshake on c, and verifies their checksums. r reads from c, possibly
+// through a buffer. limit is the largest frame that is accepted. A read fails if no byte arrives within idle.
+func checkedFrames(c net.Conn, r io.Reader, limit int, idle time.Duration, garbled func()) *frameReader {
+	r = patientReader{Reader: r, conn: c, idle: idle}
+	return newFrameReader(checked.NewReader(r, min(limit, pieceBytes), garbled), limit)
 }
 
 // patientReader restarts the timeout for each read. On a slow link, a block with many small frames may take long.
 type patientReader struct {
 	io.Reader
-	resetDeadline func()
+	conn net.Conn
+	idle time.Duration
 }
 
 func (p patientReader) Read(b []byte) (int, error) {
-	p.resetDeadline()
+	_ = p.conn.SetReadDeadline(time.Now().Add(p.idle)) // if the connection is closed, the read fails, too
 	return p.Reader.Read(b)
 }
 

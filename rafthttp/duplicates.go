@@ -49,7 +49,7 @@ func (d *duplicates) doubts(url string) bool {
 
 // noticeDuplicates is called at the first frame of a connection.
 func (t *Transport) noticeDuplicates(in *inbound) {
-	if in.kind != kindControl || in.instance == 0 {
+	if in.kind != kindControl {
 		return
 	}
 	p, s := in.peer, sighting{instance: in.instance}

@@ -35,7 +35,7 @@ type Reason string
 const (
 	// ReasonBadRequest: the HTTP request is not a valid rafthttp handshake (400).
 	ReasonBadRequest Reason = "bad-request"
-	// ReasonVersion: the sender requested a protocol version that this member does not support (426).
+	// ReasonVersion: the sender requested a protocol version that this member does not support, or is too old (426).
 	ReasonVersion Reason = "version"
 	// ReasonWrongCluster: the sender is in another cluster (412).
 	ReasonWrongCluster Reason = "wrong-cluster"

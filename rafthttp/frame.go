@@ -51,8 +51,6 @@ func appendPayload(b, payload []byte) []byte {
 // arrive, and reuses its buffer.
 type frameReader struct {
 	br *bufio.Reader
-	// resetDeadline restarts the timeout for the next piece of a frame.
-	resetDeadline func()
 	// max is the largest payload accepted.
 	max int
 	// unread is the number of bytes in br that belong to the payload returned last.
@@ -61,8 +59,8 @@ type frameReader struct {
 	large  []byte
 }
 
-func newFrameReader(r io.Reader, limit int, resetDeadline func()) *frameReader {
-	return &frameReader{br: bufio.NewReaderSize(r, min(limit, pieceBytes)), resetDeadline: resetDeadline, max: limit}
+func newFrameReader(r io.Reader, limit int) *frameReader {
+	return &frameReader{br: bufio.NewReaderSize(r, min(limit, pieceBytes)), max: limit}
 }
 
 // next returns the payload of the next frame, or nil for a ping. The payload is valid until the
@@ -86,9 +84,6 @@ func (f *frameReader) next() ([]byte, error) {
 	if size > f.br.Size() {
 		return f.readLarge(size)
 	}
-	if f.br.Buffered() < size {
-		f.resetDeadline()
-	}
 	payload, err := f.br.Peek(size)
 	if err != nil {
 		return nil, withinFrame(err)
@@ -98,9 +93,6 @@ func (f *frameReader) next() ([]byte, error) {
 }
 
 func (f *frameReader) length() (int, error) {
-	if f.br.Buffered() < binary.MaxVarintLen64 {
-		f.resetDeadline()
-	}
 	size, err := f.uvarint()
 	if err != nil {
 		return 0, err
@@ -138,7 +130,6 @@ func (f *frameReader) readLarge(size int) ([]byte, error) {
 	for len(buf) < size {
 		n := min(size-len(buf), pieceBytes)
 		buf = withRoom(buf, n, size)
-		f.resetDeadline()
 		if _, err := io.ReadFull(f.br, buf[len(buf):len(buf)+n]); err != nil {
 			return nil, withinFrame(err)
 		}

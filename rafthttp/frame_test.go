@@ -20,11 +20,9 @@ import (
 
 const testLimit = 1 << 20
 
-func never() {}
-
 // readFrames reads frames until an error. It returns their messages and the error.
 func readFrames(r io.Reader, limit int) ([]*raftpb.Message, error) {
-	f := newFrameReader(r, limit, never)
+	f := newFrameReader(r, limit)
 	var out []*raftpb.Message
 	for {
 		payload, err := f.next()
@@ -170,7 +168,7 @@ func TestFrameMemoryIsFreed(t *testing.T) {
 	require.NoError(t, err)
 	b, err = appendFrame(b, heartbeat(1), limit)
 	require.NoError(t, err)
-	f := newFrameReader(bytes.NewReader(b), limit, never)
+	f := newFrameReader(bytes.NewReader(b), limit)
 	_, err = f.next()
 	require.NoError(t, err)
 	require.Greater(t, cap(f.large), keepBytes)

@@ -14,10 +14,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/checked"
 	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/raftpb"
 )
@@ -27,12 +29,24 @@ func greeting() *http.Request { return greetingFrom(1, 2) }
 
 func greetingFrom(from, to uint64) *http.Request {
 	r := httptest.NewRequest(http.MethodGet, Path, nil)
-	r.Header = hello{cluster: testCluster, from: from, to: to, kind: kindBulk}.header()
+	r.Header = completed(hello{from: from, kind: kindBulk}, to).header()
 	return r
 }
 
+// setHeader changes a header as the sender would, so that the sum is right.
 func setHeader(name, value string) func(*http.Request) {
-	return func(r *http.Request) { r.Header.Set(name, value) }
+	return func(r *http.Request) {
+		r.Header.Set(name, value)
+		addSum(r.Header)
+	}
+}
+
+func without(names ...string) func(*http.Request) {
+	return func(r *http.Request) {
+		for _, name := range names {
+			r.Header.Del(name)
+		}
+	}
 }
 
 func TestHandshakeErrors(t *testing.T) {
@@ -47,7 +61,14 @@ func TestHandshakeErrors(t *testing.T) {
 		{"a later version without the other headers", func(r *http.Request) {
 			r.Header = http.Header{headerVersion: {"9"}}
 		}, 426, ReasonVersion, "version 9"},
-		{"no version", func(r *http.Request) { r.Header.Del(headerVersion) }, 400, ReasonBadRequest, headerVersion},
+		{"a sender of 0.7", without(headerChecks, headerSum, headerInstance, headerProgress), 426, ReasonVersion, "lacks the header Raft-Sum, so a member is too old"},
+		{"a sender of 0.10", without(headerInstance, headerProgress), 426, ReasonVersion, "upgrade older members to 0.14"},
+		{"a proxy that removes the sum", without(headerSum), 426, ReasonVersion, "or a proxy removes headers"},
+		{"a proxy that removes Raft-Progress", without(headerProgress), 426, ReasonVersion, headerProgress},
+		{"a proxy that removes Raft-Checks", without(headerChecks), 400, ReasonGarbage, "pass all Raft- headers"},
+		{"an invalid instance", setHeader(headerInstance, "x"), 400, ReasonBadRequest, headerInstance},
+		{"an invalid interval", setHeader(headerProgress, "5"), 400, ReasonBadRequest, headerProgress},
+		{"no version", setHeader(headerVersion, ""), 400, ReasonBadRequest, headerVersion},
 		{"version 0", setHeader(headerVersion, "0"), 400, ReasonBadRequest, headerVersion},
 		{"an invalid version", setHeader(headerVersion, "one"), 400, ReasonBadRequest, headerVersion},
 		{"another cluster", setHeader(headerCluster, "78"), 412, ReasonWrongCluster, "the sender is in cluster 78, this member in cluster 77"},
@@ -300,17 +321,32 @@ func answering(t *testing.T, answer string) (url string) {
 	return "http://" + l.Addr().String()
 }
 
+// acceptedAndEnded is the answer of member 2, followed by its reason for ending the stream.
+func acceptedAndEnded(verdict string) string {
+	answer := hello{cluster: testCluster, from: 1, to: 2}.accepted(1000)
+	return string(new(checked.Encoder).Append(answer, appendPayload(nil, []byte(verdict))))
+}
+
 func TestHandshakeInvalidAnswers(t *testing.T) {
-	valid := string(hello{cluster: testCluster, from: 1, to: 2}.accepted(1000))
+	changed := func(change func(*http.Request)) string {
+		r := &http.Request{Header: hello{cluster: testCluster}.commonHeader(2, 1)}
+		setHeader(headerMaxFrame, "1000")(r)
+		change(r)
+		var header strings.Builder
+		require.NoError(t, r.Header.Write(&header))
+		return "HTTP/1.1 101 Switching Protocols\r\n" + header.String() + "\r\n"
+	}
 	for _, c := range []struct {
 		name, answer, says string
 	}{
-		{"another cluster", strings.Replace(valid, "Raft-Cluster: 77", "Raft-Cluster: 78", 1), headerCluster},
-		{"another member", strings.Replace(valid, "Raft-From: 2", "Raft-From: 3", 1), headerFrom},
-		{"for another member", strings.Replace(valid, "Raft-To: 1", "Raft-To: 3", 1), headerTo},
-		{"another version", strings.Replace(valid, "Raft-Version: 1", "Raft-Version: 2", 1), headerVersion},
-		{"an invalid limit", strings.Replace(valid, "Raft-Max-Frame: 1000", "Raft-Max-Frame: 0", 1), headerMaxFrame},
-		{"another protocol", strings.Replace(valid, "raft-stream", "websocket", 1), "Upgrade"},
+		{"another cluster", changed(setHeader(headerCluster, "78")), headerCluster},
+		{"another member", changed(setHeader(headerFrom, "3")), headerFrom},
+		{"for another member", changed(setHeader(headerTo, "3")), headerTo},
+		{"another version", changed(setHeader(headerVersion, "2")), headerVersion},
+		{"an invalid limit", changed(setHeader(headerMaxFrame, "0")), headerMaxFrame},
+		{"no limit", changed(setHeader(headerMaxFrame, "")), headerMaxFrame},
+		{"a receiver of 0.7", changed(without(headerChecks, headerSum)), "lacks the header Raft-Sum, so a member is too old"},
+		{"another protocol", changed(setHeader("Upgrade", "websocket")), "Upgrade"},
 		{"a web server", "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello", "200 OK"},
 		{"no HTTP", "220 mail.example ESMTP\r\n", "reading the handshake response"},
 		{"no answer", "", "reading the handshake response"},
@@ -330,7 +366,7 @@ func TestHandshakeInvalidAnswers(t *testing.T) {
 // must not change when it is encoded and read again.
 func FuzzHandshake(f *testing.F) {
 	for _, h := range []hello{
-		{cluster: 7, from: 1, to: 2, kind: kindControl, url: "http://one.example:2380"},
+		{cluster: 7, from: 1, to: 2, kind: kindControl, url: "http://one.example:2380", reportInterval: time.Second},
 		{cluster: 1<<64 - 1, from: 1, to: 1<<64 - 1, kind: kindSnapshot},
 		{cluster: 7, from: 1, to: 2, kind: kindSnapshot, bodyIsData: true},
 	} {
@@ -380,7 +416,7 @@ func FuzzAnswer(f *testing.F) {
 		require.Positive(t, maxFrame)
 		for line := range strings.Lines(string(h.accepted(0))) {
 			name, value, ok := strings.Cut(strings.TrimSpace(line), ": ")
-			if ok && strings.HasPrefix(name, "Raft-") && name != headerMaxFrame {
+			if ok && strings.HasPrefix(name, "Raft-") && name != headerMaxFrame && name != headerSum && name != headerChecks {
 				require.Equal(t, value, resp.Header.Get(name))
 			}
 		}
@@ -457,12 +493,8 @@ func TestHandshakeBytesBeforeAnswer(t *testing.T) {
 }
 
 // If the receiver ends a stream because a message is too large, the sender must report this reason.
-// Here the receiver runs an earlier version, which does not announce its frame limit.
-func TestStreamEndedByOlderMemberHasReason(t *testing.T) {
-	accepted := string(hello{cluster: testCluster, from: 1, to: 2}.accepted(1000))
-	answer := strings.Replace(accepted, "Raft-Max-Frame: 1000\r\n", "", 1)
-	require.NotEqual(t, accepted, answer)
-	answer += string(appendPayload(nil, []byte("frame-too-large\n5000 bytes are announced, 1000 is the limit")))
+func TestStreamEndedByReceiverHasReason(t *testing.T) {
+	answer := acceptedAndEnded("frame-too-large\n5000 bytes are announced, 1000 is the limit")
 	a := newCluster(t, false).start(1, "")
 	require.NoError(t, a.AddPeer(2, answering(t, answer)))
 	eventually(t, "the reason is reported", func() bool {

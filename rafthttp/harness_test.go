@@ -26,6 +26,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/checked"
 	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/raftpb"
 )
@@ -300,8 +301,9 @@ func receiver(t *testing.T, options ...option) *member {
 // rawStream is a connection that the test makes itself, to play a member.
 type rawStream struct {
 	net.Conn
-	t  *testing.T
-	in *frameReader
+	t   *testing.T
+	in  *frameReader
+	out *checked.Writer
 }
 
 // dialRaw connects to m without TLS. The test plays member 1.
@@ -310,10 +312,19 @@ func dialRaw(t *testing.T, m *member, kind streamKind) *rawStream {
 	return dialHello(t, m, hello{from: 1, kind: kind})
 }
 
-// dialHello connects to m with the handshake h. It fills in h.cluster and h.to.
+// completed fills in the cluster, the receiver and the interval of progress reports.
+func completed(h hello, to uint64) hello {
+	h.cluster, h.to = testCluster, to
+	if h.kind != kindSnapshot {
+		h.reportInterval = DefaultWriteTimeout / reportsPerTimeout
+	}
+	return h
+}
+
+// dialHello connects to m with the completed handshake h.
 func dialHello(t *testing.T, m *member, h hello) *rawStream {
 	t.Helper()
-	h.cluster, h.to = testCluster, m.id
+	h = completed(h, m.id)
 	c, err := net.Dial("tcp", m.addr)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = c.Close() })
@@ -321,10 +332,12 @@ func dialHello(t *testing.T, m *member, h hello) *rawStream {
 	base, err := url.Parse(m.url)
 	require.NoError(t, err)
 	br := bufio.NewReader(c)
-	_, _, err = h.exchange(c, br, base)
+	_, err = h.exchange(c, br, base)
 	require.NoError(t, err)
-	return &rawStream{Conn: c, t: t, in: newFrameReader(br, maxVerdict, func() {})}
+	return &rawStream{Conn: c, t: t, in: newFrameReader(checked.NewReader(br, maxVerdict, func() {}), maxVerdict), out: &checked.Writer{To: c}}
 }
+
+func (s *rawStream) Write(b []byte) (int, error) { return s.out.Write(b) }
 
 func (s *rawStream) write(b []byte) {
 	s.t.Helper()
@@ -341,7 +354,7 @@ func (s *rawStream) send(m *raftpb.Message) {
 
 // verdict returns the receiver's reason for ending the connection.
 func (s *rawStream) verdict() error {
-	return (&conn{in: s.in}).readVerdict(0)
+	return (&conn{in: s.in, socket: &socket{Conn: s.Conn}}).readVerdict(0)
 }
 
 func requireRefused(t *testing.T, reason Reason, err error) {

@@ -4,13 +4,10 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -20,7 +17,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/released"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftpb"
 )
@@ -84,18 +80,6 @@ func (c *bufferedConn) drain(ctx context.Context, rate, burst int) {
 	}
 }
 
-// anyTransport is a Transport of this version or of a released one.
-type anyTransport interface {
-	AddPeer(id uint64, url string) error
-	Send([]*raftpb.Message)
-	Handler() http.Handler
-	Stop()
-}
-
-type constructor func(Config) (anyTransport, error)
-
-func newPresent(cfg Config) (anyTransport, error) { return New(cfg) }
-
 // slowLink leads from member 1 to member 2.
 type slowLink struct {
 	rate, buffer, burst int
@@ -113,14 +97,8 @@ var slowLinks = []slowLink{
 	{rate: 4000, buffer: 64 << 10, writeTimeout: time.Second / 2},
 }
 
-// dialerTLSLinks also work with a receiver that sends no progress reports.
-var dialerTLSLinks = []slowLink{
-	{rate: 4000, buffer: 64 << 10, dialerTLS: true},
-	{rate: 2000, buffer: 256 << 10, dialerTLS: true, writeTimeout: time.Minute},
-}
-
 // connect returns member 1 and its Raft. Member 2 passes its messages to the Raft to.
-func (l slowLink) connect(t *testing.T, newSender, newReceiver constructor, to *fakeRaft) (anyTransport, *fakeRaft) {
+func (l slowLink) connect(t *testing.T, to *fakeRaft) (*Transport, *fakeRaft) {
 	pipes := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 	from := &fakeRaft{}
 	cfg := Config{ID: 1, ClusterID: testCluster, Raft: from, WriteTimeout: l.writeTimeout}
@@ -142,9 +120,9 @@ func (l slowLink) connect(t *testing.T, newSender, newReceiver constructor, to *
 		addTLSToDialer(&cfg, ca.client(1))
 		listener = tls.NewListener(pipes, ca.server(2))
 	}
-	a, err := newSender(cfg)
+	a, err := New(cfg)
 	require.NoError(t, err)
-	b, err := newReceiver(Config{ID: 2, ClusterID: testCluster, Raft: to, DialContext: new(pipeNet).dial})
+	b, err := New(Config{ID: 2, ClusterID: testCluster, Raft: to, DialContext: new(pipeNet).dial})
 	require.NoError(t, err)
 	server := &http.Server{Handler: b.Handler()}
 	go func() { _ = server.Serve(listener) }()
@@ -176,7 +154,7 @@ func runVirtual(t *testing.T, name string, test func(*testing.T)) {
 	t.Run(name, func(t *testing.T) { synctest.Test(t, test) })
 }
 
-func testLinks(t *testing.T, newSender, newReceiver constructor, links ...slowLink) {
+func testLinks(t *testing.T, links ...slowLink) {
 	const size = 1 << 20
 	snapshot := snapshotOf(3)
 	snapshot.Snapshot.Data = make([]byte, size)
@@ -184,7 +162,7 @@ func testLinks(t *testing.T, newSender, newReceiver constructor, links ...slowLi
 		for _, m := range []*raftpb.Message{appendOf(1, size), snapshot} {
 			runVirtual(t, fmt.Sprintf("%+v/%v arrives", l, m.Type), func(t *testing.T) {
 				to := &fakeRaft{}
-				a, from := l.connect(t, newSender, newReceiver, to)
+				a, from := l.connect(t, to)
 				a.Send([]*raftpb.Message{m})
 				wait(size * 1100 * time.Millisecond / time.Duration(l.rate))
 				require.Zero(t, from.unreachableCount(2))
@@ -196,7 +174,7 @@ func testLinks(t *testing.T, newSender, newReceiver constructor, links ...slowLi
 				<-ctx.Done()
 				return ctx.Err()
 			}}
-			a, from := l.connect(t, newSender, newReceiver, stuck)
+			a, from := l.connect(t, stuck)
 			a.Send([]*raftpb.Message{appendOf(1, 1)})
 			wait(2 * time.Minute)
 			a.Send([]*raftpb.Message{appendOf(2, size)})
@@ -211,34 +189,16 @@ func testLinks(t *testing.T, newSender, newReceiver constructor, links ...slowLi
 
 func TestSlowLink(t *testing.T) {
 	tier.Slow(t)
-	testLinks(t, newPresent, newPresent, slowLinks...)
-	testLinks(t, newPresent, newPresent, slowLink{rate: 4000, buffer: 256 << 10, burst: 128 << 10})
+	testLinks(t, slowLinks...)
+	testLinks(t, slowLink{rate: 4000, buffer: 256 << 10, burst: 128 << 10})
 }
 
 func TestSlowLinkWithTLSFromDialer(t *testing.T) {
 	tier.Slow(t)
-	testLinks(t, newPresent, newPresent, dialerTLSLinks...)
+	testLinks(t, slowLink{rate: 4000, buffer: 64 << 10, dialerTLS: true})
+	testLinks(t, slowLink{rate: 2000, buffer: 256 << 10, dialerTLS: true, writeTimeout: time.Minute})
 	// Writes block for longer than WriteTimeout, and a tls.Conn does not survive a deadline.
-	testLinks(t, newPresent, newPresent, slowLink{rate: 2000, buffer: 256 << 10, dialerTLS: true})
-}
-
-// An overlay adds the package of 0.10 to this module, so that both versions run in one virtual time.
-func TestUpgradeOnSlowLink(t *testing.T) {
-	tier.Long(t)
-	source := released.Source(t, released.Commit("0.10"))
-	files, err := filepath.Glob(filepath.Join(source, "rafthttp", "*.go"))
-	require.NoError(t, err)
-	replace := map[string]string{"mixed_test.go": filepath.Join("testdata", "mixed_test.go")}
-	for _, file := range files {
-		replace[filepath.Join("old", filepath.Base(file))] = file
-	}
-	encoded, err := json.Marshal(map[string]any{"Replace": replace})
-	require.NoError(t, err)
-	overlay := filepath.Join(source, "overlay.json")
-	require.NoError(t, os.WriteFile(overlay, encoded, 0o600))
-	output, err := exec.Command("go", "test", "-v", "-vet=off", "-overlay", overlay, "-run", "^TestMixedVersions$").CombinedOutput()
-	require.NoError(t, err, "%s", output)
-	require.Contains(t, string(output), "--- PASS: TestMixedVersions")
+	testLinks(t, slowLink{rate: 2000, buffer: 256 << 10, dialerTLS: true})
 }
 
 // A sick connection looks like a link that is as slow. See the row "crawl" in docs/develop/settled-cases.md.
@@ -252,7 +212,7 @@ func TestCrawlingConnectionIsClosed(t *testing.T) {
 		{slowLink{rate: 200, buffer: 8 << 10, writeTimeout: time.Minute}, false},
 	} {
 		runVirtual(t, fmt.Sprintf("%+v", tt.link), func(t *testing.T) {
-			a, from := tt.link.connect(t, newPresent, newPresent, &fakeRaft{})
+			a, from := tt.link.connect(t, &fakeRaft{})
 			before := from.unreachableCount(2)
 			a.Send([]*raftpb.Message{appendOf(1, 1<<20)})
 			wait(5 * time.Minute)

@@ -55,26 +55,19 @@ func TestSnapshotDataLargerThanMessageArrives(t *testing.T) {
 }
 
 func TestSnapshotDataErrorsNameCause(t *testing.T) {
-	tooOld := "HTTP/1.1 426 Upgrade Required\r\nRaft-Refused: version\r\nContent-Length: 9\r\n\r\nupdate it"
 	for _, s := range []struct {
 		name     string
 		from, to option
-		old      bool // the receiver knows only version 1 of the protocol
 		says     string
 	}{
 		{name: "over the sender's limit", from: maxSnapData(5000), to: nil, says: "over the limit of 5000 (MaxSnapshotData)"},
 		{name: "over the receiver's limit", from: nil, to: maxSnapData(5000), says: "5000 is the limit (MaxSnapshotData)"},
 		{name: "over the receiver's limit, in parts", from: maxFrame(1000), to: maxSnapData(5000), says: "5000 is the limit (MaxSnapshotData)"},
-		{name: "to a member of an older version", from: maxFrame(1000), old: true, says: "the peer's version does not support larger ones"},
 	} {
 		t.Run(s.name, func(t *testing.T) {
 			c := newCluster(t, false)
 			a := c.start(1, "", s.from)
-			if s.old {
-				require.NoError(t, a.AddPeer(2, answering(t, tooOld)))
-			} else {
-				connect(t, a, c.start(2, "", s.to))
-			}
+			connect(t, a, c.start(2, "", s.to))
 			a.Send([]*raftpb.Message{snapshotWithData(7, 5001)})
 			a.awaitReport(raft.SnapshotFailure)
 			require.ErrorIs(t, a.peer(2).Snapshots.LastError, ErrTooLarge)

@@ -376,7 +376,7 @@ func FuzzSnapshotHeader(f *testing.F) {
 		f.Add(b[:len(b)/2])
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		fr, sum := newFrameReader(bytes.NewReader(b), limit, never), sha256.New()
+		fr, sum := newFrameReader(bytes.NewReader(b), limit), sha256.New()
 		h, err := readSnapshotHeader(fr, sum)
 		if err != nil {
 			return
@@ -386,7 +386,7 @@ func FuzzSnapshotHeader(f *testing.F) {
 		encoded, err := appendSnapshotHeader(nil, h, 4*limit)
 		require.NoError(t, err)
 		if proto.Size(h.msg) > 0 {
-			again, err := readSnapshotHeader(newFrameReader(bytes.NewReader(encoded), 4*limit, never), sha256.New())
+			again, err := readSnapshotHeader(newFrameReader(bytes.NewReader(encoded), 4*limit), sha256.New())
 			require.NoError(t, err)
 			require.True(t, proto.Equal(h.msg, again.msg))
 			require.Equal(t, h.hasBody, again.hasBody)

@@ -8,13 +8,10 @@ import (
 	"os"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
 const (
-	// smallWrite limits a write if only its end shows progress. It takes 2 s at 4 kB/s.
-	smallWrite = 8 << 10
 	// recordBytes limits a TLS record. The receiver sees no byte of a record before the last one, so on
 	// a slow link, a full record of 16 KiB could outlast IdleTimeout.
 	recordBytes = 4000
@@ -28,14 +25,11 @@ var errNoProgress = errors.New("rafthttp: the peer has stopped reading (Config.W
 // socket is a dialled connection, below Config.TLS. A write may take any time, as long as it makes progress.
 //
 // Behind large buffers, a write to a slow link blocks for as long as one to a stuck receiver. So the
-// receiver reports its progress. Up to version 0.10 it does not, and then the only sign of progress is
-// that the connection accepts bytes.
+// receiver reports its progress.
 type socket struct {
 	net.Conn
 	// timeout limits the time without progress. 0 means no limit. It is set at the end of the handshake.
 	timeout time.Duration
-	// hasReports is set by the receiver's first progress report.
-	hasReports atomic.Bool
 
 	// mu is needed because TLS may also write during a Read.
 	mu      sync.Mutex
@@ -45,7 +39,6 @@ type socket struct {
 
 // progressReported restarts the timeout, also for a write that is blocked.
 func (s *socket) progressReported() {
-	s.hasReports.Store(true)
 	_ = s.SetWriteDeadline(deadlineAfter(s.timeout)) // if the connection is closed, the write fails, too
 }
 
@@ -82,12 +75,11 @@ func (s *socket) writeAll(b []byte) (written int, err error) {
 		if s.dialerAddedTLS() {
 			piece = piece[:min(len(piece), recordBytes)]
 		}
-		var n int
-		if s.timeout == 0 || s.hasReports.Load() {
-			n, err = s.writeWithin(s.timeout, piece)
-		} else {
-			n, err = s.writeSome(piece)
+		if err = s.SetWriteDeadline(deadlineAfter(s.timeout)); err != nil {
+			break
 		}
+		var n int
+		n, err = s.Conn.Write(piece)
 		written += n
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -97,33 +89,10 @@ func (s *socket) writeAll(b []byte) (written int, err error) {
 }
 
 // dialerAddedTLS reports whether Config.DialContext returned a TLS connection. Then the size of a write
-// limits that of a record, and no write succeeds after one has timed out.
+// limits that of a record.
 func (s *socket) dialerAddedTLS() bool {
 	_, ok := s.Conn.(*tls.Conn)
 	return ok
-}
-
-// writeSome writes a prefix of b to a receiver that sends no reports.
-func (s *socket) writeSome(b []byte) (int, error) {
-	b = b[:min(len(b), smallWrite)]
-	n, err := s.writeWithin(s.timeout, b)
-	if !errors.Is(err, os.ErrDeadlineExceeded) || s.dialerAddedTLS() {
-		return n, err
-	}
-	// The kernel wakes a blocked write only when much of its buffer is free, but a new write takes any
-	// free space at once.
-	more, _ := s.writeWithin(s.timeout/100, b[n:]) // a lasting error also fails the next write
-	if more == 0 {
-		return n, err
-	}
-	return n + more, nil
-}
-
-func (s *socket) writeWithin(timeout time.Duration, b []byte) (int, error) {
-	if err := s.SetWriteDeadline(deadlineAfter(timeout)); err != nil {
-		return 0, err
-	}
-	return s.Conn.Write(b)
 }
 
 // recordWriter writes small records to a TLS connection, which runs over the socket.

@@ -59,8 +59,7 @@ func TestStreamKeepsOrder(t *testing.T) {
 
 func TestStreamReconnectsAfterReceiverEndsIt(t *testing.T) {
 	a := newCluster(t, false).start(1, "")
-	answer := append(hello{cluster: testCluster, from: 1, to: 2}.accepted(1000), appendPayload(nil, []byte("accepted"))...)
-	require.NoError(t, a.AddPeer(2, answering(t, string(answer))))
+	require.NoError(t, a.AddPeer(2, answering(t, acceptedAndEnded("accepted"))))
 	eventually(t, "the peer is dialled again", func() bool { return a.peer(2).Control.Connects > 2 })
 	require.Error(t, a.peer(2).Control.LastError)
 }

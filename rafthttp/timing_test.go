@@ -254,7 +254,7 @@ func shakePipe(t *testing.T, n *pipeNet, m *member, kind streamKind) (c *conn, r
 	tr := &Transport{cfg: Config{ID: 1, ClusterID: testCluster, IdleTimeout: time.Hour, WriteTimeout: time.Hour}}
 	u, err := parseURL(m.url, false)
 	require.NoError(t, err)
-	c, err = tr.handshake(t.Context(), raw, u, hello{cluster: testCluster, from: 1, to: m.id, kind: kind})
+	c, err = tr.handshake(t.Context(), raw, u, completed(hello{from: 1, kind: kind}, m.id))
 	return c, raw, err
 }
 
@@ -282,11 +282,11 @@ func TestTimingRefusedHandshakeEndsAtOnce(t *testing.T) {
 	})
 }
 
-func TestTimingSlowSenderIsCutOff(t *testing.T) {
+func TestTimingSilentSenderIsCutOff(t *testing.T) {
 	for _, s := range []struct {
 		name string
 		kind streamKind
-		// These bytes are sent at once. After them, single bytes follow slowly.
+		// Nothing follows these bytes.
 		first   []byte
 		timeout time.Duration
 	}{
@@ -300,17 +300,8 @@ func TestTimingSlowSenderIsCutOff(t *testing.T) {
 				c, raw, err := shakePipe(t, n, b, s.kind)
 				require.NoError(t, err)
 				start := time.Now()
-				var trickle sync.WaitGroup
-				if len(s.first) > 0 {
-					_, err := c.Write(s.first)
-					require.NoError(t, err)
-					trickle.Go(func() {
-						for err == nil {
-							<-time.After(s.timeout / 5)
-							_, err = raw.Write([]byte{0})
-						}
-					})
-				}
+				_, err = c.Write(s.first)
+				require.NoError(t, err)
 				err = c.readVerdict(2)
 				require.Error(t, err)
 				require.GreaterOrEqual(t, time.Since(start), s.timeout)
@@ -318,7 +309,6 @@ func TestTimingSlowSenderIsCutOff(t *testing.T) {
 				synctest.Wait() // the receiver updates its Stats only after it has closed the connection
 				require.False(t, b.peer(1).Bulk.ReceiveActive)
 				_ = raw.Close()
-				trickle.Wait()
 			}, withSink(&fakeSink{}))
 		})
 	}
