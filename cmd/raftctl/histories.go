@@ -115,14 +115,7 @@ func (l *stored) lacksCommitted(other *stored) bool {
 		later := l.entryAt(l.compacted())
 		return later != nil && theirs != nil && theirs.Term > later.Term
 	}
-	// A report of raftctl 0.11 has only such a bound for the committed entry.
-	return ours != nil && index <= other.Log.LastIndex && ours.Term > other.Log.LastTerm
-}
-
-// continues reports whether this log is known to hold the other's last entry, and so all its entries.
-func (l *stored) continues(other *stored) bool {
-	ours := l.entryAt(other.Log.LastIndex)
-	return ours != nil && ours.Term == other.Log.LastTerm
+	return false
 }
 
 const chooseHistory = "raftctl does not choose between histories: keep a copy of each directory, " +
@@ -137,28 +130,19 @@ func (r rivals) checkOneHistory() error {
 		}
 	}
 	for _, l := range r[1:] {
-		if l.Unusable != "" {
-			continue
-		}
-		if err := r[0].checkCovers(l); err != nil {
-			return err
+		if l.Unusable == "" && r[0].lacksCommitted(l) {
+			return fmt.Errorf("%s: %s has the newest log, but lacks entries that %s has committed. %s",
+				phrase.TwoHistories, r[0].place(), l.place(), chooseHistory)
 		}
 	}
 	return nil
 }
 
-// checkCovers returns an error if an older log belongs to another history.
-func (l *stored) checkCovers(older *stored) error {
-	if l.lacksCommitted(older) {
-		return fmt.Errorf("%s: %s has the newest log, but lacks entries that %s has committed. %s",
-			phrase.TwoHistories, l.place(), older.place(), chooseHistory)
+// mayHideHistory reports whether a report says too little for checkOneHistory, as those of raftctl 0.11 do.
+// A present report lacks the committed entry only if the log is unusable, or its snapshot is ahead of it.
+func (l *stored) mayHideHistory() bool {
+	if l.Unusable != "" || l.CommittedEntry != nil {
+		return false
 	}
-	// A report of raftctl 0.11 has no fingerprint, and calls a contradicted log incomplete.
-	// If the newest log is a report too, the server that has its directory checks again.
-	mayBeContradicted := older.report && older.Incomplete && older.CommittedEntry == nil
-	if !mayBeContradicted || l.report || l.continues(older) {
-		return nil
-	}
-	return fmt.Errorf("%s has stopped after detecting data loss, and its report does not say whether %s: "+
-		"write the report again with this version of raftctl", older.place(), phrase.TwoHistories)
+	return l.Log.Committed <= l.Log.LastIndex || l.Incomplete && !l.Contradicted
 }

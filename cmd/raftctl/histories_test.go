@@ -103,12 +103,13 @@ func TestRecoverChoosesNoHistory(t *testing.T) {
 					require.ErrorIs(t, m.Err(), raft.ErrTwoHistories)
 				}
 			})
-			for _, paths := range []string{"d1 d2 d3", "d2 d3.json", "d2 d3.old"} {
+			for _, paths := range []string{"d1 d2 d3", "d2 d3.json"} {
 				out := u.expect(cli.ExitFailed, "recover --yes "+paths, "two histories exist")
 				require.NotContains(t, out, "No acknowledged")
 				require.NotContains(t, u.expect(0, "inspect "+paths, "two histories exist"), "best")
 			}
 			u.expect(cli.ExitFailed, "recover --yes d2.json d3")
+			u.expect(cli.ExitFailed, "recover --yes d2 d3.old", "d3.old lacks", "write the report again")
 			// A backup of the others has this cluster's id, and a higher index.
 			out := u.expect(0, "recover --yes d3", "are lost, even if", "backup.* may be of the (other history|rejected one)")
 			require.NotContains(t, out, "detecting data loss")
@@ -137,11 +138,12 @@ func TestRecoverComparesUncommittedTails(t *testing.T) {
 
 	u.typing("no\n").expect(cli.ExitFailed, "recover d1",
 		fmt.Sprintf("includes a backup of that cluster up to index %d. With a higher index up to %d, each may", deposed.Committed, deposed.LastIndex))
-	for _, paths := range []string{"d1 d3", "d1.json d3", "d1.old d3"} {
+	for _, paths := range []string{"d1 d3", "d1.json d3"} {
 		u.typing("no\n").expect(cli.ExitFailed, "recover "+paths, "d3 has the newest log", "Type yes",
 			"cannot tell whether these directories are older copies", "do not start them")
 	}
-	u.expect(0, "recover --yes d1.old d3")
+	u.expect(cli.ExitFailed, "recover --yes d1.old d3", "d1.old lacks", "write the report again")
+	u.expect(0, "recover --yes d1.json d3")
 	require.Equal(t, 8, startAlone(t, 3, true).add(t, 0))
 }
 
@@ -156,23 +158,19 @@ func TestTwoHistoriesAreFoundByFacts(t *testing.T) {
 		log := admin.Log{Committed: committed, LastIndex: last, LastTerm: lastTerm}
 		return &stored{report: true, Log: log, CommittedEntry: at, Incomplete: incomplete}
 	}
-	const lacks, unknown = "lacks entries", "write the report again"
+	const lacks = "lacks entries"
 	for name, tt := range map[string]struct {
 		older   *stored
 		refusal string
 	}{
-		"behind":                        {report(15, entry(2, 1), 15, 2, false), ""},
-		"uncommitted tail":              {report(15, entry(2, 1), 30, 3, false), ""},
-		"other term":                    {report(15, entry(3, 1), 15, 3, false), lacks},
-		"other command in one term":     {report(15, entry(2, 2), 15, 2, false), lacks},
-		"committed beyond the end":      {report(21, entry(3, 1), 21, 3, false), lacks},
-		"compacted":                     {report(5, entry(2, 1), 5, 2, false), ""},
-		"compacted, in a later term":    {report(5, entry(3, 1), 5, 3, false), lacks},
-		"older copy, uncommitted tail":  {report(15, entry(2, 1), 30, 3, true), ""},
-		"0.11, uncommitted tail":        {report(15, nil, 30, 3, false), ""},
-		"0.11, earlier term":            {report(15, nil, 16, 1, false), lacks},
-		"0.11, older copy":              {report(14, nil, 15, 2, true), ""},
-		"0.11, older copy or unrelated": {report(5, nil, 5, 2, true), unknown},
+		"behind":                       {report(15, entry(2, 1), 15, 2, false), ""},
+		"uncommitted tail":             {report(15, entry(2, 1), 30, 3, false), ""},
+		"other term":                   {report(15, entry(3, 1), 15, 3, false), lacks},
+		"other command in one term":    {report(15, entry(2, 2), 15, 2, false), lacks},
+		"committed beyond the end":     {report(21, entry(3, 1), 21, 3, false), lacks},
+		"compacted":                    {report(5, entry(2, 1), 5, 2, false), ""},
+		"compacted, in a later term":   {report(5, entry(3, 1), 5, 3, false), lacks},
+		"older copy, uncommitted tail": {report(15, entry(2, 1), 30, 3, true), ""},
 	} {
 		_, err := rivals{newest, tt.older}.best()
 		if tt.refusal == "" {
@@ -180,6 +178,26 @@ func TestTwoHistoriesAreFoundByFacts(t *testing.T) {
 		} else {
 			require.ErrorContains(t, err, tt.refusal, name)
 		}
+	}
+}
+
+func TestReportMustShowItsHistory(t *testing.T) {
+	whole, behindSnapshot := admin.Log{Committed: 5, LastIndex: 5}, admin.Log{Committed: 9, LastIndex: 5}
+	for name, tt := range map[string]struct {
+		log     stored
+		refused bool
+	}{
+		"present":                            {stored{Log: whole, CommittedEntry: &fingerprint{Term: 1}}, false},
+		"0.11":                               {stored{Log: whole}, true},
+		"unusable":                           {stored{Log: whole, Unusable: "corrupt"}, false},
+		"behind its snapshot":                {stored{Log: behindSnapshot}, false},
+		"behind its snapshot, and a warning": {stored{Log: behindSnapshot, Incomplete: true}, true},
+	} {
+		tt.log.ID = 1
+		path := filepath.Join(t.TempDir(), "report")
+		save(t, path, string(must(json.Marshal([]stored{tt.log}))))
+		_, err := readLogs(path)
+		require.Equal(t, tt.refused, err != nil, "%s: %v", name, err)
 	}
 }
 

@@ -32,7 +32,7 @@ type stored struct {
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Contradicted: a leader's log has contradicted this one. Either may be incomplete, so Incomplete is set too.
 	Contradicted bool `json:"contradicted,omitempty"`
-	// CommittedEntry is the entry at Log.Committed. Reports of raftctl 0.11 lack it, and Contradicted.
+	// CommittedEntry is the entry at Log.Committed.
 	CommittedEntry *fingerprint `json:"committed_entry,omitempty"`
 	// Damage is the warning about a damaged state. The log is whole all the same.
 	Damage  string         `json:"damage,omitempty"`
@@ -144,6 +144,10 @@ func readReport(path string) (logs []*stored, _ error) {
 			"describes at least one log", path), err)
 	}
 	for _, l := range logs {
+		if l.mayHideHistory() {
+			return nil, fmt.Errorf("%s lacks \"committed_entry\", so it cannot show whether %s: write the report "+
+				"again with this version of raftctl, or pass a copy of the directory", path, phrase.TwoHistories)
+		}
 		l.report = true
 	}
 	return logs, nil
