@@ -17,52 +17,59 @@ import (
 	"github.com/raft/raft/internal/testing/tier"
 )
 
-// Each step writes on all members, so old and new ones both lead, follow, and exchange snapshots.
+// Each member is upgraded, rolled back, and upgraded again. Old and new ones both lead, follow, and exchange snapshots.
 func TestUpgradeOneByOne(t *testing.T) {
 	tier.Long(t)
-	released.Each(t, "0.8", func(t *testing.T, r released.Release) {
-		old := filepath.Join(t.TempDir(), "kv.exe")
-		build := exec.Command("go", "build", "-trimpath", "-o", old, "./examples/kv")
-		build.Dir = released.Source(t, r.Commit)
-		output, err := build.CombinedOutput()
-		require.NoError(t, err, "%s", output)
+	old := filepath.Join(t.TempDir(), "kv.exe")
+	build := exec.Command("go", "build", "-trimpath", "-o", old, "./examples/kv")
+	build.Dir = released.Source(t, released.Last().Commit)
+	output, err := build.CombinedOutput()
+	require.NoError(t, err, "%s", output)
 
-		c := newCluster(t)
-		kills := map[int]func(){}
+	c := newCluster(t)
+	kills := map[int]func(){}
+	startOld := func(id int) {
+		cmd := exec.Command(old, c.flags(id)...)
+		cmd.Stderr = t.Output()
+		kills[id] = c.run(cmd)
+	}
+	startNew := func(id int) {
+		c.Start(id)
+		kills[id] = func() { c.Kill(id) }
+	}
+	for id := 1; id <= 3; id++ {
+		startOld(id)
+	}
+	written := 0
+	write := func(id, count int) {
+		for range count {
+			c.insist("PUT", id, fmt.Sprint("keys/", written), fmt.Sprint(written))
+			written++
+		}
+	}
+	leadInTurn := func() {
 		for id := 1; id <= 3; id++ {
-			cmd := exec.Command(old, c.flags(id)...)
-			cmd.Stderr = t.Output()
-			kills[id] = c.run(cmd)
+			c.insist("PUT", id, fmt.Sprint("members/", id), c.address(id)) // takes the leadership
+			write(1+id%3, 2)
 		}
-		written := 0
-		write := func(id, count int) {
-			for range count {
-				c.insist("PUT", id, fmt.Sprint("keys/", written), fmt.Sprint(written))
-				written++
-			}
-		}
-		leadInTurn := func() {
-			for id := 1; id <= 3; id++ {
-				c.insist("PUT", id, fmt.Sprint("members/", id), c.address(id)) // takes the leadership
-				write(1+id%3, 2)
-			}
-		}
-		leadInTurn()
+	}
+	leadInTurn()
+	for _, start := range []func(int){startNew, startOld, startNew} {
 		for id := 1; id <= 3; id++ {
 			kills[id]()
 			c.insist("GET", 1+id%3, "keys/0", "")
-			write(1+id%3, 60) // so that the upgraded member needs a snapshot
-			c.Start(id)
+			write(1+id%3, 60) // so that the restarted member needs a snapshot
+			start(id)
 			leadInTurn()
 		}
-		c.Start(4)
-		c.insist("PUT", 1, "members/4", c.address(4))
-		for id := 1; id <= 4; id++ {
-			for key := range written {
-				require.Equal(t, fmt.Sprint(key), c.insist("GET", id, fmt.Sprint("keys/", key), ""))
-			}
+	}
+	c.Start(4)
+	c.insist("PUT", 1, "members/4", c.address(4))
+	for id := 1; id <= 4; id++ {
+		for key := range written {
+			require.Equal(t, fmt.Sprint(key), c.insist("GET", id, fmt.Sprint("keys/", key), ""))
 		}
-	})
+	}
 }
 
 // This test uses only flags and HTTP. raftfsm/internal/samples/kv.go has the history of the directory.

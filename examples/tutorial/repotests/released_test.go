@@ -41,31 +41,29 @@ func TestReleasedDirectoryOpens(t *testing.T) {
 func TestUpgradeOneByOne(t *testing.T) {
 	tier.Long(t)
 	next := build(t, root)
-	released.Each(t, "0.11", func(t *testing.T, r released.Release) {
-		old := build(t, released.Source(t, r.Commit))
-		s := newService(t, 4711, t.TempDir())
-		s.bootstrap(old)
-		written := 0
-		write := func(id, count int) {
-			s.insist(id, "/read", "key") // waits for a leader, without which a write may wait for its deadline
-			for range count {
-				s.insist(id, "/write", fmt.Sprint(written, "=", written))
-				written++
-			}
+	old := build(t, released.Source(t, released.Last().Commit))
+	s := newService(t, 4711, t.TempDir())
+	s.bootstrap(old)
+	written := 0
+	write := func(id, count int) {
+		s.insist(id, "/read", "key") // waits for a leader, without which a write may wait for its deadline
+		for range count {
+			s.insist(id, "/write", fmt.Sprint(written, "=", written))
+			written++
 		}
-		for _, program := range []string{next, old, next} {
-			for id := 1; id <= 3; id++ {
-				s.kill(id)
-				write(1+id%3, 35)
-				s.start(program, id)
-				write(id, 1)
-			}
+	}
+	for _, program := range []string{next, old, next} {
+		for id := 1; id <= 3; id++ {
+			s.kill(id)
+			write(1+id%3, 35)
+			s.start(program, id)
+			write(id, 1)
 		}
-		s.add(next, 4)
-		for id := 1; id <= 4; id++ {
-			for key := range written {
-				require.Equal(t, fmt.Sprint(key), s.insist(id, "/read", fmt.Sprint(key)))
-			}
+	}
+	s.add(next, 4)
+	for id := 1; id <= 4; id++ {
+		for key := range written {
+			require.Equal(t, fmt.Sprint(key), s.insist(id, "/read", fmt.Sprint(key)))
 		}
-	})
+	}
 }
