@@ -152,17 +152,18 @@ func TestDiscoveryUnderstandsVersion08(t *testing.T) {
 		{name: "wiped member", term: 2, match: 4, voters: []uint64{1, 2, 3}, err: raft.ErrDataLoss},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			answer, err := json.Marshal(raft.Status{
+			members := map[uint64]string{1: "", 2: "", 3: ""}
+			answer, err := json.Marshal(status{Listed: tt.voters, Addresses: members, Status: raft.Status{
 				BasicStatus: raft.BasicStatus{ID: 1, Term: tt.term},
 				Config:      &raftpb.ConfState{Voters: tt.voters},
 				Progress:    []raft.PeerStatus{{ID: 3, Match: tt.match}},
-			})
+			}})
 			require.NoError(t, err)
 			var peer peerStatus
 			require.NoError(t, json.Unmarshal(answer, &peer))
-			n := &node{config: config{id: 3, members: map[uint64]string{1: "", 2: "", 3: ""}, logger: slog.New(slog.DiscardHandler)}}
+			n := &node{config: config{id: 3, members: members, logger: slog.New(slog.DiscardHandler)}}
 			n.identity.Store(&identity{})
-			initial, err := n.decide([]peerStatus{peer, {ID: 3, Listed: n.listed()}})
+			initial, err := n.decide([]peerStatus{peer, {ID: 3, Listed: n.listed(), Addresses: members}})
 			assert.ErrorIs(t, err, tt.err)
 			assert.Equal(t, tt.bootstrap, initial != nil)
 		})
