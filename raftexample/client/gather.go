@@ -332,8 +332,8 @@ func (l *lane) settle(b *batch, results []api.BatchResult, err error) {
 }
 
 // refusesBatches reports whether err means that the endpoint accepts no batches, though it may
-// accept separate requests. Such an endpoint may be an older member, or a proxy with a lower size
-// limit. After such an error, no operation of the batch was executed.
+// accept separate requests. Such an endpoint may be a proxy that has a lower size limit, or
+// passes only some paths. After such an error, no operation of the batch was executed.
 func refusesBatches(err error) bool {
 	refusal, ok := errors.AsType[*Error](err)
 	return ok && slices.Contains([]int{

@@ -456,8 +456,8 @@ func TestGatherErrorOfBatch(t *testing.T) {
 	}
 }
 
-// If a member does not support batches, the client must send the operations one by one. An older
-// member answers a batch with 404, which the client must not mistake for a missing key.
+// If an endpoint does not support batches, the client must send the operations one by one. A proxy
+// may answer a batch with 404, which the client must not mistake for a missing key.
 func TestGatherFallsBackWithoutBatches(t *testing.T) {
 	for status, code := range map[int]string{404: "not_found", 405: "method_not_allowed", 413: "", 400: "invalid", 501: ""} {
 		gather(t, client.Config{}, func(t *testing.T, g *gathering) {
@@ -481,7 +481,7 @@ func TestGatherFallsBackWithoutBatches(t *testing.T) {
 			g.serveAll()
 			time.Sleep(2 * time.Second)
 			g.get(t.Context(), "a", "b", "c", "d")
-			require.Len(t, g.underWay(), 2, "later, the client tries a batch again, because the member may have been upgraded")
+			require.Len(t, g.underWay(), 2, "later, the client tries a batch again, because the endpoint may have changed")
 			g.one("GET one/kv/a").serve()
 			require.Len(t, g.one("POST one/batch").ops, 2)
 		})

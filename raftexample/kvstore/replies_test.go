@@ -240,13 +240,9 @@ func TestUpgradeFromFirstVersion(t *testing.T) {
 	require.Equal(t, "-", m.value("a"))
 	must.Do(m.Apply(must.Do(st.Entries(5, 6, 1<<20)), m.applyConf))
 	require.Equal(t, "not applied@5", m.value("c"))
-	_, stream := m.stream()
-	require.EqualValues(t, snapshotVersion, stream[frameHead], "members of the first version can read the snapshot")
 
 	m.apply(attempt("id", "d"))
 	require.True(t, m.apply(attempt("id", "d"))[0].Repeated)
-	_, stream = m.stream()
-	require.EqualValues(t, repliesVersion, stream[frameHead])
 	require.NoError(t, st.Close())
 }
 

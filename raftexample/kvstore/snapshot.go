@@ -33,10 +33,9 @@ const (
 
 	frameHead = 1 + 4 + 4
 
-	// snapshotVersion is the version of a stream that has only keys and members. Every version
-	// of this program can read it. repliesVersion is the version of a stream with replies.
-	snapshotVersion = 1
-	repliesVersion  = 2
+	// snapshotVersion is the version of new streams. Stored backups may have firstVersion, without replies.
+	firstVersion    = 1
+	snapshotVersion = 2
 
 	// A frame gets no more records once its payload has frameBytes bytes.
 	frameBytes = 256 << 10
@@ -111,11 +110,7 @@ func (r *SnapshotReader) Close() error { return r.view.Close() }
 func (r *SnapshotReader) fill() error {
 	switch r.next {
 	case frameHeader:
-		version, err := r.version()
-		if err != nil {
-			return err
-		}
-		payload, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend([]byte{version}, r.meta)
+		payload, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend([]byte{snapshotVersion}, r.meta)
 		if err != nil {
 			return fmt.Errorf("kvstore: encode snapshot: %w", err)
 		}
@@ -126,17 +121,6 @@ func (r *SnapshotReader) fill() error {
 		r.pending, r.next = appendFrame(nil, frameEnd, binary.AppendUvarint(nil, r.records)), 0
 	}
 	return nil
-}
-
-// version returns the lowest version of the encoding that can represent the state. Members with an
-// older program can then still receive the snapshot, as long as the state has no replies.
-func (r *SnapshotReader) version() (byte, error) {
-	version := byte(snapshotVersion)
-	err := r.view.Scan([]byte{kindReplyCount}, []byte{kindReplyCount + 1}, func(_, _ []byte) (bool, error) {
-		version = repliesVersion
-		return false, nil
-	})
-	return version, err
 }
 
 func (r *SnapshotReader) fillRecords() error {
@@ -224,12 +208,12 @@ func (in *snapshotStream) header(backup bool) (*raftpb.SnapshotMetadata, error) 
 }
 
 func decodeHeader(payload []byte) (*raftpb.SnapshotMetadata, error) {
-	if len(payload) == 0 || payload[0] < snapshotVersion {
+	if len(payload) == 0 || payload[0] < firstVersion {
 		return nil, badSnapshot("the snapshot header has no valid format version")
 	}
-	if payload[0] > repliesVersion {
+	if payload[0] > snapshotVersion {
 		return nil, badSnapshot("the snapshot has format version %d, but this binary supports only up to %d: "+
-			"use a newer one", payload[0], repliesVersion)
+			"use a newer one", payload[0], snapshotVersion)
 	}
 	meta := &raftpb.SnapshotMetadata{}
 	if err := proto.Unmarshal(payload[1:], meta); err != nil {

@@ -30,8 +30,8 @@ import (
 // A new member also stores the lives that the others know. So these lives are still known when the
 // first members are gone.
 //
-// Some members miss the introduction, because they are down, run an earlier version, or do not
-// exist yet. So every running member also introduces itself to members that do not know it yet.
+// Some members miss the introduction, because they are down, or do not exist yet.
+// So every running member also introduces itself to members that do not know it yet.
 
 const (
 	livesPath = peerPrefix + "/lives"

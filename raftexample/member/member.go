@@ -209,7 +209,7 @@ const maxPeerConns = 256
 // that introduce themselves: see awaitAdmission. All other requests get status 503.
 func (m *Member) servePeers() {
 	starting := http.NewServeMux()
-	starting.Handle("POST "+livesPath, m.fromCluster(http.HandlerFunc(m.serveLives)))
+	starting.Handle("POST "+livesPath, m.fromCluster(withSums(http.HandlerFunc(m.serveLives))))
 	starting.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "this member is starting", http.StatusServiceUnavailable)
 	})

@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/checked"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/raftnode"
 )
@@ -72,9 +71,14 @@ func (m *Member) fromCluster(next http.Handler) http.Handler {
 // asking member uses the answer to find out whether it was removed. If the request has the id of a
 // removed member, the answer is status 410.
 func (m *Member) serveMembership(w http.ResponseWriter, r *http.Request) {
+	id, err := strconv.ParseUint(r.URL.Query().Get("member"), 10, 64)
+	if err != nil {
+		http.Error(w, "the query needs the parameter member (a member id)", http.StatusBadRequest)
+		return
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), membershipWait)
 	defer cancel()
-	err := m.node.Health()
+	err = m.node.Health()
 	if err == nil {
 		err = m.node.Barrier(ctx)
 	}
@@ -82,8 +86,7 @@ func (m *Member) serveMembership(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
-	// Members that run an earlier version do not send their id.
-	if id, err := strconv.ParseUint(r.URL.Query().Get("member"), 10, 64); err == nil && m.node.WasRemoved(id) {
+	if m.node.WasRemoved(id) {
 		http.Error(w, fmt.Sprintf("member %d was removed", id), http.StatusGone)
 		return
 	}
@@ -137,8 +140,8 @@ func (c *peerClient) do(ctx context.Context, method, target, body string) (int, 
 	}
 	defer resp.Body.Close() //nolint:errcheck // the body was only read
 	data, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes))
-	if sum := resp.Header.Get(sumHeader); sum != "" && sum != answerSum(resp.StatusCode, data) {
-		return 0, nil, cmp.Or(err, checked.ErrGarbled)
+	if wrong := checkAnswer(resp, data); wrong != nil {
+		return 0, nil, cmp.Or(err, wrong)
 	}
 	return resp.StatusCode, data, err
 }

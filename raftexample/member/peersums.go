@@ -2,6 +2,7 @@ package member
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -11,7 +12,7 @@ import (
 )
 
 // sumHeader holds the checksum of a request to a peer, or of its answer. Without TLS, one flipped bit could
-// otherwise remove the wrong member. Version 0.7 neither sends nor reads it.
+// otherwise remove the wrong member.
 const sumHeader = "Raft-Sum"
 
 // requestSum leaves out the base of the URL, which a proxy may change.
@@ -26,12 +27,31 @@ func sumOf(head string, body []byte) string {
 	return fmt.Sprintf("%08x", checked.Sum(append([]byte(head), body...)))
 }
 
-// withSums checks the requests that have a sum, and gives their answers one.
+var errNoSum = errors.New("the header " + sumHeader + " is missing, so a member is too old, or a proxy removes headers; " +
+	"upgrade older members to 0.14 first, and let proxies pass all Raft- headers in both directions")
+
+// checkAnswer returns an error if an answer may have been changed on its way.
+func checkAnswer(resp *http.Response, body []byte) error {
+	status := resp.StatusCode
+	switch sum := resp.Header.Get(sumHeader); {
+	case sum == answerSum(status, body):
+		return nil
+	case sum != "":
+		return checked.ErrGarbled
+	case strings.HasSuffix(resp.Request.URL.Path, livesPath): // a starting member of 0.14 answers without a sum
+		return nil
+	case status < http.StatusMultipleChoices || status == http.StatusConflict || status == http.StatusGone:
+		return errNoSum
+	}
+	return nil // a proxy, or the member, has refused the request before it reached withSums
+}
+
+// withSums checks the sum of each request, and gives its answer one.
 func withSums(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		sum := r.Header.Get(sumHeader)
 		if sum == "" {
-			next.ServeHTTP(w, r)
+			http.Error(w, errNoSum.Error(), http.StatusBadRequest)
 			return
 		}
 		body, err := io.ReadAll(io.LimitReader(r.Body, maxAnswerBytes))

@@ -314,9 +314,6 @@ func (m *Member) hasFullDisk(ctx context.Context, voter raftnode.Member) (bool, 
 		return m.room.isLow(), nil
 	}
 	var answer roomAnswer
-	status, err := m.peers.askJSON(ctx, http.MethodGet, voter.URL+roomPath, &answer)
-	if status == http.StatusNotFound {
-		return false, nil // earlier versions do not report full disks
-	}
+	_, err := m.peers.askJSON(ctx, http.MethodGet, voter.URL+roomPath, &answer)
 	return answer.Full, err
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -13,10 +14,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/checked"
 	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/member"
 	"github.com/raft/raft/raftexample/raftnode"
+	"github.com/raft/raft/rafthttp"
 )
 
 func newAuthority(t *testing.T) *certs.Authority {
@@ -87,7 +90,10 @@ func (c *cluster) peerStatus(as certs.Files, method, path string, header http.He
 		Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: presenting(as)},
 	}
 	r := must.Do(http.NewRequestWithContext(c.t.Context(), method, c.url(1)+path, nil))
-	r.Header = header
+	r.Header = header.Clone()
+	if path != rafthttp.Path {
+		r.Header.Set("Raft-Sum", member.RequestSum(r, nil))
+	}
 	resp := must.Do(client.Do(r))
 	require.NoError(c.t, resp.Body.Close())
 	return resp.StatusCode
@@ -99,9 +105,15 @@ func hello(from int, scheme string) http.Header {
 	for name, value := range map[string]string{
 		"Raft-Version": "1", "Raft-Cluster": strconv.FormatUint(member.ClusterID("raftexample"), 10),
 		"Raft-From": strconv.Itoa(from), "Raft-To": "1", "Raft-Stream": "control", "Raft-Url": scheme + "://127.0.0.1:1",
+		"Raft-Checks": "crc32c", "Raft-Instance": "1", "Raft-Progress": "1s",
 	} {
 		h.Set(name, value)
 	}
+	var summed []byte
+	for _, name := range []string{"Checks", "Version", "Cluster", "From", "To", "Stream", "Url", "Max-Frame"} {
+		summed = fmt.Appendln(summed, h.Get("Raft-"+name))
+	}
+	h.Set("Raft-Sum", fmt.Sprintf("%08x", checked.Sum(summed)))
 	return h
 }
 
@@ -116,7 +128,7 @@ func TestTLSCertificateOfOtherMember(t *testing.T) {
 	// A sender that is not in the cluster must not change the members.
 	id := http.Header{"Raft-Cluster-Id": {strconv.FormatUint(member.ClusterID("raftexample"), 16)}}
 	require.Equal(t, 403, c.peerStatus(two, "DELETE", "/raftexample/v1/members/1", id))
-	require.Equal(t, 200, c.peerStatus(two, "GET", "/raftexample/v1/membership", id))
+	require.Equal(t, 200, c.peerStatus(two, "GET", "/raftexample/v1/membership?member=2", id))
 }
 
 func TestUnknownMembersAreLimited(t *testing.T) {

@@ -17,7 +17,7 @@ function lag(id, leader) {
 
 // diskOf describes the disk of a member.
 function diskOf({disk}) {
-  if (!disk?.used_bytes) return null; // an older version does not report it
+  if (!disk.used_bytes) return null; // the size is unknown
   const syncs = disk.fsync_ms > 0 ? `; syncs in ${disk.fsync_ms.toFixed(1)} ms, the slowest in ${disk.slowest_fsync_ms.toFixed(1)} ms` : '';
   return el('p', {class: disk.full ? 'small bad' : 'small'}, `${size(disk.used_bytes)} of data, ${size(disk.free_bytes)} free${syncs}`);
 }
