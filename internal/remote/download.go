@@ -16,7 +16,7 @@ import (
 // bodyOf returns the body of a successful response.
 func (e *Endpoint) bodyOf(ctx context.Context, response *http.Response) io.ReadCloser {
 	ticket := response.Header.Get(access.TicketHeader)
-	if ticket == "" { // no backup, or one from a member of version 0.12 or older
+	if ticket == "" { // only a backup has one
 		return response.Body
 	}
 	return &download{ReadCloser: response.Body, cause: func() error { return e.failureOf(ctx, ticket) }}
