@@ -41,7 +41,7 @@ func (t Token) MarshalText() ([]byte, error) { return []byte(t.String()), nil }
 // UnmarshalText parses the text form, ignoring surrounding white space. If the text is not a valid token, it
 // returns an error and leaves t unchanged.
 func (t *Token) UnmarshalText(text []byte) error {
-	text = bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff")))
+	text = bytes.TrimSpace(text)
 	var read Token
 	if b, _ := base64.RawURLEncoding.AppendDecode(nil, text); len(b) == tokenSize { // the comparison below finds any error
 		read.at = host.Token{Cluster: wire.ClusterID(binary.BigEndian.Uint64(b)), Index: binary.BigEndian.Uint64(b[8:])}

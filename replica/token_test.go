@@ -44,7 +44,7 @@ const tokenText = "ASNFZ4mrAAEAAAAAAAAAKo4DflE"
 
 func TestTokenText(t *testing.T) {
 	var token replica.Token
-	for _, text := range []string{tokenText, "\ufeff" + tokenText + "\r\n"} {
+	for _, text := range []string{tokenText, " " + tokenText + "\r\n"} {
 		require.NoError(t, token.UnmarshalText([]byte(text)))
 	}
 	for i := range len(tokenText) {

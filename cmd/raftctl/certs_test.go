@@ -22,7 +22,8 @@ func TestCertificates(t *testing.T) {
 			return must(must(certs.Load("certs/members")).GetCertificate(nil)).Leaf
 		}
 		u.expect(cli.ExitFailed, "certs renew", "certs issue")
-		u.expect(0, "certs issue \ufeffA.example:7000,b.example.;10.0.0.3:7000 [fd00::1]:7000")
+		u.expect(cli.ExitUsage, "certs issue \ufeffa.example", `ufeffa.example" is not a host name`)
+		u.expect(0, "certs issue A.example:7000,b.example.;10.0.0.3:7000 [fd00::1]:7000")
 		u.expect(0, "certs issue *.pods a.example")
 		u.expect(0, "certs issue d.example --name d")
 		require.NoFileExists(t, "certs/members/ca.key")

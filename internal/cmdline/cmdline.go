@@ -29,14 +29,9 @@ func Parse(set *flag.FlagSet, args []string) (rest []string, err error) {
 	}
 }
 
-// Items splits a list at commas, semicolons and white space. It ignores byte-order marks. A mark
-// can appear if the list comes from a UTF-16 file: some shells drop the zero bytes of such a file,
-// but keep its mark.
+// Items splits a list at commas, semicolons and white space.
 func Items(list string) []string {
-	list = strings.TrimPrefix(strings.TrimPrefix(list, "\xff\xfe"), "\xfe\xff")
-	return strings.FieldsFunc(list, func(r rune) bool {
-		return r == ',' || r == ';' || unicode.IsSpace(r) || r == '\ufeff' // a byte-order mark
-	})
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ';' || unicode.IsSpace(r) })
 }
 
 // DurationVar is like FlagSet.DurationVar, which says only "parse error" if the unit is missing.
