@@ -131,6 +131,8 @@ type Schedule = schedule.Schedule
 
 // ParseSchedule parses the text of a schedule. The text contains no state machine and no workload.
 // If the run used custom ones, set them in the schedule before you replay it.
+//
+// The text may have up to 1 GiB. It must be UTF-8, or UTF-16 with a byte-order mark. Lines that begin with # are comments.
 func ParseSchedule(r io.Reader) (*Schedule, error) { return schedule.Parse(r) }
 
 // ErrSchedule is matched by the error that [ParseSchedule] returns for malformed input.

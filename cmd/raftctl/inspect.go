@@ -129,11 +129,11 @@ func newStored(machine, path string, g replica.GroupStatus) *stored {
 	return l
 }
 
-// maxReportBytes is enough for more than 100,000 logs.
-const maxReportBytes = 256 << 20
-
 func readReport(path string) (logs []*stored, _ error) {
-	text, err := textfile.Read(path, maxReportBytes)
+	text, err := textfile.Read(path, textfile.Large)
+	if errors.Is(err, textfile.ErrNotText) || errors.Is(err, textfile.ErrTooLarge) {
+		return nil, fmt.Errorf("%w. If it is a backup, check it with \"raftctl backup --check\"", err)
+	}
 	if err != nil {
 		return nil, err
 	}

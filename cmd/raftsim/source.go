@@ -1,15 +1,18 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 
+	"github.com/raft/raft/internal/textfile"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/rafttest/record"
 	"github.com/raft/raft/rafttest/trace"
@@ -29,11 +32,11 @@ const sourceHelp = `  7               the run of this seed; the flags of run say
                   as JSON; the format is detected automatically
 `
 
-// These are the first bytes of files that hold runs.
-var (
-	scheduleMagic  = []byte("raft schedule ")
-	recordingMagic = []byte("\x00raftrec")
-	traceMagic     = []byte("{")
+// Files that hold runs begin like this. In a text, comments may come first.
+const (
+	scheduleMagic  = "raft schedule "
+	recordingMagic = "\x00raftrec"
+	traceMagic     = "{"
 )
 
 // parseSource parses flags and an argument, and returns the run that the argument names. Without an
@@ -81,18 +84,33 @@ func openSeed(seed uint64, simulated *spec) *source {
 }
 
 func openFile(path string) (*source, error) {
-	content, err := os.ReadFile(path)
+	f, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("there is no file %s, and the argument is not a seed number", path)
 	}
 	if err != nil {
 		return nil, err
 	}
+	defer f.Close()
 	base := filepath.Base(path)
 	s := &source{argument: path, name: strings.TrimSuffix(base, filepath.Ext(base))}
-	switch {
-	case bytes.HasPrefix(content, scheduleMagic):
-		s.schedule = func() (*rafttest.Schedule, error) { return rafttest.ParseSchedule(bytes.NewReader(content)) }
+	in := bufio.NewReader(f)
+	first, err := in.Peek(len(recordingMagic))
+	if err != nil && err != io.EOF {
+		return nil, err
+	}
+	if string(first) == recordingMagic {
+		content, err := io.ReadAll(in)
+		s.trace = func() (*trace.Trace, error) { return traceRecording(content) }
+		return s, err
+	}
+	text, err := textfile.ReadFrom(path, in, textfile.Large)
+	if err != nil {
+		return nil, err
+	}
+	switch body := textfile.SkipPreamble(text); {
+	case strings.HasPrefix(body, scheduleMagic):
+		s.schedule = func() (*rafttest.Schedule, error) { return rafttest.ParseSchedule(strings.NewReader(text)) }
 		s.trace = func() (*trace.Trace, error) {
 			schedule, err := s.schedule()
 			if err != nil {
@@ -101,10 +119,8 @@ func openFile(path string) (*source, error) {
 			_, t, err := schedule.Trace()
 			return t, err
 		}
-	case bytes.HasPrefix(content, recordingMagic):
-		s.trace = func() (*trace.Trace, error) { return traceRecording(content) }
-	case bytes.HasPrefix(content, traceMagic):
-		s.trace = func() (*trace.Trace, error) { return trace.ReadJSON(bytes.NewReader(content)) }
+	case strings.HasPrefix(body, traceMagic):
+		s.trace = func() (*trace.Trace, error) { return trace.ReadJSON(strings.NewReader(text)) }
 	default:
 		return nil, fmt.Errorf("%s holds neither a schedule nor a recording nor a trace", path)
 	}

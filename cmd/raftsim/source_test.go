@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/saved"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/rafttest/record"
 	"github.com/raft/raft/rafttest/trace"
@@ -81,6 +82,26 @@ func TestReplayRecognizesFileFormats(t *testing.T) {
 	status, _, stderr = program(t, "view", path("a schedule"), "-members", "3")
 	assert.Equal(t, exitUsage, status)
 	assert.Contains(t, stderr, "-members 3 applies only to a seed")
+}
+
+func TestReplayReadsEachSavedForm(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "run")
+	write := func(text string) { require.NoError(t, os.WriteFile(path, []byte(text), 0o600)) }
+	const schedule = "raft schedule 1\nmembers: 3\n\ntimeout 2\n"
+	write(schedule)
+	want := shown(t, "replay", path)
+	for kind, text := range map[string]string{"schedule": schedule, "trace": shown(t, "replay", "-json", path)} {
+		for _, before := range []string{"", "\n# found on Monday\n\n"} {
+			for form, data := range saved.Forms(before + text) {
+				write(data)
+				assert.Equal(t, want, shown(t, "replay", path), "%s, %q, %s", kind, before, form)
+			}
+		}
+		write("# caf\xe9\n" + text)
+		status, _, stderr := program(t, "replay", path)
+		assert.Equal(t, exitUsage, status)
+		assert.Contains(t, stderr, path+": line 1: the input is not valid UTF-8")
+	}
 }
 
 func TestViewWithoutSeedShowsLesson(t *testing.T) {

@@ -2,7 +2,7 @@
 package textfile
 
 import (
-	"bytes"
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -14,8 +14,13 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// Small is the limit for tokens, lists, certificates and keys, in bytes.
-const Small = 16 << 20
+// These limits are in bytes.
+const (
+	// Small is for tokens, lists, certificates and keys.
+	Small = 16 << 20
+	// Large is for what our own tools write: reports, scripts, schedules and traces.
+	Large = 1 << 30
+)
 
 var (
 	// ErrTooLarge says that a text exceeds the caller's limit.
@@ -45,26 +50,39 @@ func Read(path string, limit int) (string, error) {
 // of the result, so it is the same for each encoding. Errors begin with name.
 func ReadFrom(name string, r io.Reader, limit int) (string, error) {
 	decoded := transform.NewReader(r, transform.Chain(unicode.BOMOverride(transform.Nop), encoding.UTF8Validator))
-	data, err := io.ReadAll(io.LimitReader(decoded, int64(limit)+1))
-	valid, _, hasNUL := bytes.Cut(data, []byte{0})
+	// Stopping at a NUL refuses binary data at once, whatever the limit.
+	text, err := bufio.NewReader(io.LimitReader(decoded, int64(limit)+1)).ReadString(0)
 	switch {
-	case len(data) > limit:
+	case len(text) > limit:
 		return "", tooLarge(name, limit)
-	case hasNUL || errors.Is(err, encoding.ErrInvalidUTF8):
-		line := 1 + strings.Count(UnifyLineEnds(string(valid)), "\n")
-		return "", fmt.Errorf("%s: line %d: %w: save it as UTF-8", name, line, ErrNotText)
-	case err != nil:
+	case err == nil || errors.Is(err, encoding.ErrInvalidUTF8):
+		line := 1 + strings.Count(UnifyLineEnds(text), "\n")
+		return "", fmt.Errorf("%s: line %d: %w: save it as UTF-8, in at most %s", name, line, ErrNotText, mebibytes(limit))
+	case err != io.EOF:
 		return "", fmt.Errorf("%s: %w", name, err)
 	}
-	return string(data), nil
+	return text, nil
 }
 
 func tooLarge(name string, limit int) error {
-	return fmt.Errorf("%s: %w of %.4g MiB", name, ErrTooLarge, float64(limit)/(1<<20))
+	return fmt.Errorf("%s: %w of %s", name, ErrTooLarge, mebibytes(limit))
 }
+
+func mebibytes(n int) string { return fmt.Sprintf("%.4g MiB", float64(n)/(1<<20)) }
 
 // CR CR LF is what a second conversion to CRLF leaves.
 var lineEnds = strings.NewReplacer("\r\r\n", "\n", "\r\n", "\n", "\r", "\n")
 
 // UnifyLineEnds makes LF the end of each line.
 func UnifyLineEnds(text string) string { return lineEnds.Replace(text) }
+
+// SkipPreamble returns text without its leading white space and its leading comments, which are lines that begin with #.
+func SkipPreamble(text string) string {
+	for {
+		text = strings.TrimLeft(text, " \t\r\n")
+		if !strings.HasPrefix(text, "#") {
+			return text
+		}
+		text = strings.TrimLeftFunc(text, func(r rune) bool { return r != '\r' && r != '\n' })
+	}
+}

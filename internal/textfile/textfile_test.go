@@ -54,7 +54,7 @@ func TestInvalidTextIsRefused(t *testing.T) {
 		path := file(t, tt.data)
 		_, err := textfile.Read(path, textfile.Small)
 		require.ErrorIs(t, err, textfile.ErrNotText, tt.name)
-		require.EqualError(t, err, path+": line "+tt.line+": the input is not valid UTF-8 text: save it as UTF-8", tt.name)
+		require.EqualError(t, err, path+": line "+tt.line+": the input is not valid UTF-8 text: save it as UTF-8, in at most 16 MiB", tt.name)
 	}
 }
 
@@ -79,13 +79,17 @@ func (e endless) Read(p []byte) (int, error) {
 }
 
 func TestLargeInputIsRefusedWithTheLimit(t *testing.T) {
-	for _, in := range []endless{0, 'y'} {
-		_, err := textfile.ReadFrom("pipe", in, 1<<20)
-		require.EqualError(t, err, "pipe: the input is larger than the limit of 1 MiB")
-	}
+	_, err := textfile.ReadFrom("pipe", endless('y'), 1<<20)
+	require.EqualError(t, err, "pipe: the input is larger than the limit of 1 MiB")
+
+	zeros := &io.LimitedReader{R: endless(0), N: 1 << 20}
+	_, err = textfile.ReadFrom("zeros", zeros, textfile.Large)
+	require.Regexp(t, "^zeros: line 1: .* at most 1024 MiB", err)
+	require.Positive(t, zeros.N, "binary data is not read to its end")
+
 	backup := file(t, "\xff\xff")
 	require.NoError(t, os.Truncate(backup, 3<<20))
-	_, err := textfile.Read(backup, 1<<20)
+	_, err = textfile.Read(backup, 1<<20)
 	require.EqualError(t, err, backup+": the input is larger than the limit of 1 MiB")
 }
 
@@ -97,5 +101,16 @@ func TestFailedReadIsNoText(t *testing.T) {
 	for _, before := range []string{"", "abc", "abc\xc3"} {
 		_, err = textfile.ReadFrom("pipe", io.MultiReader(strings.NewReader(before), iotest.ErrReader(broken)), textfile.Small)
 		require.ErrorIs(t, err, broken, "%q", before)
+	}
+}
+
+func TestSkipPreamble(t *testing.T) {
+	for text, want := range map[string]string{
+		"":                           "",
+		"a\n# b\n":                   "a\n# b\n",
+		"\r\n # a\r\t#\n\nb # c\r\n": "b # c\r\n",
+		"# no line end":              "",
+	} {
+		require.Equal(t, want, textfile.SkipPreamble(text), "%q", text)
 	}
 }

@@ -8,54 +8,41 @@ import (
 	"regexp"
 	"strings"
 	"unicode"
+
+	"github.com/raft/raft/internal/textfile"
 )
 
-const byteOrderMark = "\ufeff"
-
-// lineEnd also matches CR CR LF, which a second conversion to CRLF leaves.
-var lineEnd = regexp.MustCompile(`\r*\n|\r`)
-
-// format is how an editor has saved a script.
-type format struct{ mark, lineEnd string }
+var firstLineEnd = regexp.MustCompile(`\r{0,2}\n|\r`)
 
 // plainText returns text with LF as its line end, and without trailing spaces.
 func plainText(text string) string {
-	lines := lineEnd.Split(text, -1)
+	lines := strings.Split(textfile.UnifyLineEnds(text), "\n")
 	for i, line := range lines {
 		lines[i] = strings.TrimRightFunc(line, unicode.IsSpace)
 	}
 	return strings.Join(lines, "\n")
 }
 
-// copyPlain copies a script as plain text with the same line numbers, and returns the format of the original.
-func copyPlain(from, to string) (format, error) {
-	data, err := os.ReadFile(from)
+// copyPlain copies a script as plain text with the same line numbers, and returns the line end of the original.
+func copyPlain(from, to string) (lineEnd string, _ error) {
+	original, err := textfile.Read(from, textfile.Large)
 	if err != nil {
-		return format{}, err
+		return "", err
 	}
-	text, marked := strings.CutPrefix(string(data), byteOrderMark)
-	if strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff") {
-		return format{}, fmt.Errorf("%s is in UTF-16: save it as UTF-8", from)
-	}
-	f := format{lineEnd: cmp.Or(lineEnd.FindString(text), "\n")}
-	if marked {
-		f.mark = byteOrderMark
-	}
-	text = plainText(text)
+	text := plainText(original)
 	for i, line := range strings.Split(text, "\n") {
 		if len(line) >= bufio.MaxScanTokenSize { // datadriven would take it for the end of the file
-			return format{}, fmt.Errorf("%s:%d: a line must be shorter than %d bytes", from, i+1, bufio.MaxScanTokenSize)
+			return "", fmt.Errorf("%s:%d: a line must be shorter than %d bytes", from, i+1, bufio.MaxScanTokenSize)
 		}
 	}
-	return f, os.WriteFile(to, []byte(text), 0o600)
+	return cmp.Or(firstLineEnd.FindString(original), "\n"), os.WriteFile(to, []byte(text), 0o600)
 }
 
-// copyBack copies a plain script, and gives the copy this format.
-func (f format) copyBack(from, to string) error {
-	data, err := os.ReadFile(from)
+// copyBack copies a plain script, and gives the copy this line end.
+func copyBack(from, to, lineEnd string) error {
+	text, err := textfile.Read(from, textfile.Large)
 	if err != nil {
 		return err
 	}
-	text := f.mark + strings.ReplaceAll(string(data), "\n", f.lineEnd)
-	return os.WriteFile(to, []byte(text), 0o644)
+	return os.WriteFile(to, []byte(strings.ReplaceAll(text, "\n", lineEnd)), 0o644)
 }

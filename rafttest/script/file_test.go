@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/testing/saved"
 )
 
 const sample = `# A member elects itself.
@@ -56,6 +58,14 @@ func runProcess(t *testing.T, path string, flags ...string) (output, script stri
 	return string(out), string(after), err
 }
 
+const byteOrderMark = "\ufeff"
+
+func TestScriptsInAnyEncoding(t *testing.T) {
+	for form, text := range saved.Forms(sample) {
+		t.Run(form, func(t *testing.T) { Run(t, save(t, text)) })
+	}
+}
+
 func TestScriptsInAnyFormat(t *testing.T) {
 	for _, tt := range []struct{ name, mark, spaces, end string }{
 		{name: "LF", end: "\n"},
@@ -79,7 +89,7 @@ func TestScriptsInAnyFormat(t *testing.T) {
 
 			output, after, err = runProcess(t, path, "-rewrite")
 			require.NoError(t, err, output)
-			assert.Equal(t, tt.mark+strings.ReplaceAll(sample, "\n", tt.end), after)
+			assert.Equal(t, strings.ReplaceAll(sample, "\n", tt.end), after)
 		})
 	}
 }
@@ -90,7 +100,7 @@ func TestRefusedScriptsFailAndStayUnchanged(t *testing.T) {
 		{"blank", byteOrderMark + " \r\n\t\n", "checks nothing"},
 		{"only comments", "# members 1\n# ----\n# ok\n", "checks nothing"},
 		{"an empty subtest", "subtest a\n\nsubtest end\n", "checks nothing"},
-		{"UTF-16", "\xff\xfe#\x00\n\x00", "save it as UTF-8"},
+		{"Latin-1", sample + "# caf\xe9\n", "script.txt: line 9: the input is not valid UTF-8"},
 		{"a line that hides the rest", sample + "\n#" + strings.Repeat("x", 1<<16) + "\nelect 1\n----\n", ":10: a line must be shorter"},
 		{"an invalid command after CR", "# comment\relect 1\r----\r", "unknown command elect"},
 	} {

@@ -38,7 +38,7 @@ func Run(t *testing.T, pattern string) {
 // runFile runs a plain copy of a script, because datadriven reads only that form, and rewrites only files.
 func runFile(t *testing.T, path string) {
 	plain := filepath.Join(t.TempDir(), filepath.Base(path))
-	original, err := copyPlain(path, plain)
+	lineEnd, err := copyPlain(path, plain)
 	if err != nil {
 		t.Fatalf("script: %v", err)
 	}
@@ -58,7 +58,7 @@ func runFile(t *testing.T, path string) {
 		t.Fatalf("script: %s checks nothing: it has no commands", path)
 	}
 	if rewritten {
-		if err := original.copyBack(plain, path); err != nil {
+		if err := copyBack(plain, path, lineEnd); err != nil {
 			t.Fatalf("script: %v", err)
 		}
 	}

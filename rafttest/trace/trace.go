@@ -11,7 +11,10 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/raft/raft/internal/textfile"
 )
 
 // Trace is the event history of one simulated or recorded run. Events are in the order in which they
@@ -294,10 +297,15 @@ func WriteJSON(w io.Writer, t *Trace) error {
 	return json.NewEncoder(w).Encode(t)
 }
 
-// ReadJSON reads a trace in the format of WriteJSON, and checks it.
+// ReadJSON reads a trace in the format of WriteJSON, and checks it. The text may have up to 1 GiB, and may begin with
+// comments, which are lines that begin with #. It must be UTF-8, or UTF-16 with a byte-order mark.
 func ReadJSON(r io.Reader) (*Trace, error) {
+	text, err := textfile.ReadFrom("trace", r, textfile.Large)
+	if err != nil {
+		return nil, err
+	}
 	var t Trace
-	if err := json.NewDecoder(r).Decode(&t); err != nil {
+	if err := json.NewDecoder(strings.NewReader(textfile.SkipPreamble(text))).Decode(&t); err != nil {
 		return nil, fmt.Errorf("trace: %w", err)
 	}
 	if err := t.Check(); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/saved"
 	. "github.com/raft/raft/rafttest/trace"
 )
 
@@ -71,9 +72,20 @@ func TestJSONRoundTrip(t *testing.T) {
 	assert.Equal(t, first, b.String())
 }
 
+func TestReadJSONReadsEachSavedForm(t *testing.T) {
+	var b strings.Builder
+	require.NoError(t, WriteJSON(&b, small()))
+	for form, text := range saved.Forms("\n# a comment\n" + b.String()) {
+		got, err := ReadJSON(strings.NewReader(text))
+		require.NoError(t, err, form)
+		assert.Empty(t, cmp.Diff(small(), got), form)
+	}
+}
+
 func TestReadJSONRefusesInvalidTraces(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                          "trace: EOF",
+		"{\"title\":\"caf\xe9\"}":   "trace: line 1: the input is not valid UTF-8",
 		`{"members":"all"}`:         "cannot unmarshal",
 		`{"events":[{"member":1}]}`: "trace: event 0: member 1 is not among the members []",
 	} {

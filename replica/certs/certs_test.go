@@ -18,6 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/saved"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/certs"
 )
@@ -152,8 +153,9 @@ func TestLoadReadsFilesAsSaved(t *testing.T) {
 		edit  func(string) string
 		says  string
 	}{
-		{"from Windows", all, func(s string) string { return "\ufeff" + strings.ReplaceAll(s, "\n", "\r\n") }, ""},
-		{"UTF-16", all, func(s string) string { return "\xff\xfe" + strings.Join(strings.Split(s, ""), "\x00") + "\x00" }, ""},
+		{"a remark in Latin-1", all[2:], func(s string) string { return s + "caf\xe9\n" }, "the input is not valid UTF-8"},
+		{"a large bundle", all[2:], func(s string) string { return strings.Repeat(s, 2000) }, ""},
+		{"too large", all[1:2], func(s string) string { return s + strings.Repeat("\n", 16<<20) }, "tls.key: the input is larger than the limit of 16 MiB"},
 		{"indented, below a remark", all, func(s string) string { return "renewed in May\n  " + strings.ReplaceAll(s, "\n", "\n  ") }, ""},
 		{"no last line end", all, strings.TrimSpace, ""},
 		{"cut short", all[:1], func(s string) string { return s[:len(s)/2] }, "tls.crt: the file is corrupt"},
@@ -176,6 +178,23 @@ func TestLoadReadsFilesAsSaved(t *testing.T) {
 			require.NoError(t, atServer)
 			require.Equal(t, tt.says != "", strings.Contains(log.String(), "level=ERROR"), log)
 		})
+	}
+}
+
+func TestLoadReadsEachSavedForm(t *testing.T) {
+	original := issue(t, must(authorityIn(t.TempDir())), t.TempDir(), time.Hour)
+	want := must(certs.In(original).ClientConfig())
+	for form := range saved.Forms("") {
+		dir := t.TempDir()
+		for _, name := range []string{"tls.crt", "tls.key", "ca.crt"} {
+			text := string(must(os.ReadFile(filepath.Join(original, name))))
+			require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(saved.Forms(text)[form]), 0o600))
+		}
+		_, err := certs.Load(dir)
+		require.NoError(t, err, form)
+		got := must(certs.In(dir).ClientConfig())
+		require.Equal(t, want.Certificates[0].Certificate, got.Certificates[0].Certificate, form)
+		require.True(t, want.RootCAs.Equal(got.RootCAs), form)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/saved"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/replica"
 )
@@ -121,12 +122,26 @@ func TestHistoryLeavesOutFilesThatKnowTheirPath(t *testing.T) {
 	assert.NoError(t, err)
 }
 
+func TestHistoryInAnyEncoding(t *testing.T) {
+	tester := shopRelease(t, plain{}, encodings["json"])
+	dir := recorded(t, tester, "v1")
+	path := filepath.Join(dir, "v1.history")
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	for form, data := range saved.Forms(string(text)) {
+		require.NoError(t, os.WriteFile(path, []byte(data), 0o600))
+		found, err := tester.Replay(t, dir)
+		require.NoError(t, err, form)
+		assert.Equal(t, 1, found, form)
+	}
+}
+
 func TestHistoryRefusesLargeFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "v1.history")
 	require.NoError(t, os.WriteFile(path, nil, 0o600))
-	require.NoError(t, os.Truncate(path, maxHistoryBytes+1))
-	_, err := readHistory(path)
-	assert.ErrorContains(t, err, "limit of 256 MiB")
+	require.NoError(t, os.Truncate(path, 3*maxHistoryBytes))
+	_, err := shopRelease(t, plain{}, encodings["json"]).Replay(t, filepath.Dir(path))
+	assert.ErrorContains(t, err, path+": the input is larger than the limit of 256 MiB")
 }
 
 // BenchmarkHistory measures what files add to the test of a state machine in memory.

@@ -1,7 +1,6 @@
 package schedule
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/raft/raft/internal/textfile"
 	"github.com/raft/raft/rafttest/internal/cluster"
 )
 
@@ -104,18 +104,23 @@ func (s *Schedule) String() string {
 
 // Parse implements rafttest.ParseSchedule.
 func Parse(r io.Reader) (*Schedule, error) {
+	whole, err := textfile.ReadFrom("the text", r, textfile.Large)
+	if errors.Is(err, textfile.ErrNotText) || errors.Is(err, textfile.ErrTooLarge) {
+		return nil, fmt.Errorf("%w: %w", ErrSchedule, err)
+	} else if err != nil {
+		return nil, err
+	}
 	s := &Schedule{}
 	settings := s.settings()
-	in := bufio.NewScanner(r)
-	in.Buffer(nil, 1<<24)
-	head, line := true, 0
-	for in.Scan() {
+	titled, head, line := false, true, 0
+	for text := range strings.Lines(textfile.UnifyLineEnds(whole)) {
 		line++
-		text := strings.TrimSpace(in.Text())
+		text = strings.TrimSpace(text)
 		var err error
 		switch {
-		case strings.HasPrefix(text, "#"):
-		case line == 1:
+		case strings.HasPrefix(text, "#"), text == "" && !titled:
+		case !titled:
+			titled = true
 			if text != scheduleTitle {
 				err = fmt.Errorf("the schedule does not begin with %q", scheduleTitle)
 			}
@@ -139,10 +144,7 @@ func Parse(r io.Reader) (*Schedule, error) {
 			return nil, fmt.Errorf("%w: line %d: %w", ErrSchedule, line, err)
 		}
 	}
-	if err := in.Err(); err != nil {
-		return nil, err
-	}
-	if line == 0 {
+	if !titled {
 		return nil, fmt.Errorf("%w: the text is empty; pass the contents of a schedule.txt that Check or Report has written", ErrSchedule)
 	}
 	return s, nil

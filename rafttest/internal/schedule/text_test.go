@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/saved"
 	"github.com/raft/raft/rafttest/internal/cluster"
 )
 
@@ -20,6 +21,9 @@ func parse(t *testing.T, text string) *Schedule {
 func TestParseNamesTheWrongLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                       "the text is empty",
+		"# only a comment\n":                     "the text is empty",
+		"# a comment\nmembers: 3":                "line 2: the schedule does not begin",
+		scheduleTitle + "\n# caf\xe9\n":          "line 2: the input is not valid UTF-8",
 		"hello":                                  `line 1: the schedule does not begin with "raft schedule 1"`,
 		scheduleTitle + "\nweight: 3":            `line 2: unknown setting "weight"`,
 		scheduleTitle + "\nmembers: x":           `line 2: strconv.ParseUint: parsing "x"`,
@@ -37,6 +41,19 @@ func TestParseNamesTheWrongLine(t *testing.T) {
 		_, err := Parse(strings.NewReader(text))
 		require.ErrorIs(t, err, ErrSchedule)
 		assert.ErrorContains(t, err, want)
+	}
+}
+
+func TestParseReadsEachSavedForm(t *testing.T) {
+	const body = "\nmembers: 3\n\ntimeout 1\npropose 1 data:\"ä\\r\"\n"
+	want := parse(t, body)
+	require.Len(t, want.Actions, 2)
+	for _, before := range []string{"", "\n", "# found on Monday\n", "\n  # a\n\n#\n"} {
+		for form, text := range saved.Forms(before + scheduleTitle + body) {
+			got, err := Parse(strings.NewReader(text))
+			require.NoError(t, err, "%q, %s", before, form)
+			assert.Equal(t, want.String(), got.String(), "%q, %s", before, form)
+		}
 	}
 }
 

@@ -86,7 +86,7 @@ func (s *session) readScript(args []string) (string, error) {
 	if string(start) == magic {
 		return "", errors.New(`this is a database, not SQL: open it with sqlite3, or pass it to "raftctl restore"`)
 	}
-	text, err := textfile.ReadFrom(name, in, largestScript)
+	text, err := textfile.ReadFrom(name, in, 2*largestScript) // it shrinks if its lines end with CRLF
 	if errors.Is(err, textfile.ErrTooLarge) {
 		err = fmt.Errorf("%s: %w", name, errLargeScript)
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/cli"
+	"github.com/raft/raft/internal/testing/saved"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftsql"
 	"github.com/raft/raft/raftsql/internal/shell"
@@ -163,6 +164,7 @@ func TestShellFailures(t *testing.T) {
 		{"", "DELETE FROM t;\n.mode csv", "line 2: there is no command"},
 		{"", "DELETE FROM t;\nSELECT 'caf\xe9'", "line 2: the input is not valid UTF-8"},
 		{"", "BEGIN; DELETE FROM t;\nSELEC; COMMIT", "from line 1 is rolled back"},
+		{"", "DELETE FROM t\x00 WHERE a = 2", "standard input: line 1: the input is not valid UTF-8"},
 		{"", "\n", "the input is empty"},
 		{"", "ROLLBACK", "no transaction is active"},
 		{"", "SELECT ?", "no parameters"},
@@ -194,13 +196,11 @@ DROP TRIGGER r;
 COMMIT;
 `
 	u := newShellUser(t)
-	for _, end := range []string{"\n", "\r\n", "\r"} {
-		plain := strings.ReplaceAll(script, "\n", end)
-		for _, text := range []string{plain, "\ufeff" + plain, "\xff\xfe" + strings.Join(strings.Split(plain, ""), "\x00") + "\x00"} {
-			require.NoError(t, os.WriteFile("f.sql", []byte(text), 0o600))
-			u.expect(0, "shell --write --file f.sql", "Rows changed: 1")
-			u.holds(";" + end + ".quit")
-		}
+	for form, text := range saved.Forms(script) {
+		require.NoError(t, os.WriteFile("f.sql", []byte(text), 0o600))
+		u.expect(0, "shell --write --file f.sql", "Rows changed: 1")
+		_, end, _ := strings.Cut(form, ", ")
+		u.holds(";" + strings.NewReplacer("CR", "\r", "LF", "\n").Replace(end) + ".quit")
 	}
 }
 
