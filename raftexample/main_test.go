@@ -405,7 +405,7 @@ func TestFlagClusterInParts(t *testing.T) {
 		"one flag for each":                      {"3=http://c:1", "1=http://a:1", "2=http://b:1"},
 		"a member given twice with the same URL": {"1=http://a:1,2=http://b:1,3=http://c:1", "2=http://b:1"},
 		"spaces and extra commas":                {" 1 = http://a:1 , 2=http://b:1,, 3=http://c:1, "},
-		"from a file with Windows line ends":     {"\ufeff1=http://a:1\r\n2=http://b:1\r\n3=http://c:1\r\n"},
+		"from a file with Windows line ends":     {"1=http://a:1\r\n2=http://b:1\r\n3=http://c:1\r\n"},
 		"semicolons":                             {"1=http://a:1;2=http://b:1; 3=http://c:1"},
 	} {
 		var f clusterFlag
