@@ -166,7 +166,7 @@ var tableReplication = []Mutant{
 		Number: "434", Name: "ack-of-a-learner-releases-nothing", File: "replication.go",
 		Change:   "A learner's acknowledgement does not release the entries that wait for it. They wait for a heartbeat.",
 		Expected: rules(Limits),
-		Old:      `if r.affectsQuorum(pr) || r.hasNews(pr) {`,
-		New:      `if r.affectsQuorum(pr) {`,
+		Old:      `if affectsQuorum(pr) || r.hasNews(pr) {`,
+		New:      `if affectsQuorum(pr) {`,
 	},
 }

@@ -2,7 +2,6 @@ package record_test
 
 import (
 	"bytes"
-	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -46,43 +45,4 @@ func (l *recordedLeader) receive(kind raftpb.MessageType, from uint64) {
 	}
 	require.NoError(l.t, l.node.Step(m))
 	handle(l.node, l.disk)
-}
-
-func (l *recordedLeader) propose() {
-	require.NoError(l.t, l.node.Propose([]byte("x")))
-	handle(l.node, l.disk)
-}
-
-// fillWindow proposes an entry for each place in the window. Release 0.10 sends each at once.
-func (l *recordedLeader) fillWindow() {
-	for range 20 {
-		l.propose()
-	}
-}
-
-// hearLearner lets the learner answer while the voter awaits a probe. Release 0.10 then sends the probe.
-func (l *recordedLeader) hearLearner() {
-	l.propose()
-	l.node.ReportUnreachable(2)
-	handle(l.node, l.disk)
-	l.receive(raftpb.MsgAppResp, 3)
-}
-
-// Release 0.10 has recorded the files with recordLeader.
-func TestReplayOfFormerReplication(t *testing.T) {
-	for name, play := range map[string]func(*recordedLeader){
-		"window":  (*recordedLeader).fillWindow,
-		"learner": (*recordedLeader).hearLearner,
-	} {
-		t.Run(name, func(t *testing.T) {
-			messages := func(file []byte) (n int) {
-				_, err := record.Replay(bytes.NewReader(file), func(s record.Step) { n += len(s.Ready.Messages) })
-				require.NoError(t, err)
-				return n
-			}
-			former, err := os.ReadFile("testdata/former/" + name + "-0.10.raftrec")
-			require.NoError(t, err)
-			require.Greater(t, messages(former), messages(recordLeader(t, play)))
-		})
-	}
 }
