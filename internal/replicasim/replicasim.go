@@ -11,8 +11,8 @@ import (
 
 // Machines creates copies of a state machine.
 type Machines interface {
-	// Copy returns a state machine whose state on disk, if it has one, is in dir. The error is always nil.
-	Copy(dir string) (Copy, error)
+	// Copy returns a state machine whose state on disk, if it has one, is in dir.
+	Copy(dir string) Copy
 	// Encode returns an encoded command.
 	Encode(command any) ([]byte, error)
 }
@@ -69,8 +69,8 @@ type machines[M host.Machine[C, R], C, R any] struct {
 	typed  host.Typed[M, C, R] // without a machine
 }
 
-func (s *machines[M, C, R]) Copy(dir string) (Copy, error) {
-	return &machineCopy[M, C, R]{typed: s.typed.With(s.create(dir))}, nil
+func (s *machines[M, C, R]) Copy(dir string) Copy {
+	return &machineCopy[M, C, R]{typed: s.typed.With(s.create(dir))}
 }
 
 func (s *machines[M, C, R]) Encode(command any) ([]byte, error) {
