@@ -1,5 +1,5 @@
 // Package phrase has the words by which code recognizes a cause that reaches it only as a text: from another host,
-// which may run an earlier version, or in a replica.Status. Any other cause is a type, and needs no phrase.
+// which may run the last release, or in a replica.Status. Any other cause is a type, and needs no phrase.
 //
 // The writer of such a text and its reader use the same constant. Released versions send and read these words, so they
 // must not change. Neither must the causes in package health, which has the table for MemberStatus.Trouble.
@@ -32,7 +32,7 @@ const (
 // In Status.Warnings.
 const (
 	Damaged  prefix = "its state is damaged" // only from Inspect
-	Flawed   prefix = "a part of its state"  // version 0.7 lacks Status.Flawed
+	Flawed   prefix = "a part of its state"
 	BusyDisk part   = "has been busy with a write"
 )
 

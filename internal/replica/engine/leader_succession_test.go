@@ -51,7 +51,7 @@ func TestSuccessionOfASilentLeader(t *testing.T) {
 	}{
 		"the other notices first": {voters: 3, reports: []orphan{{from: 3, tick: 8}}, campaignsAt: 10},
 		"the other notices later": {voters: 3, reports: []orphan{{from: 3, tick: 12}}, campaignsAt: 12},
-		"no report, as from 0.6":  {voters: 3, campaignsAt: timeout},
+		"no report":               {voters: 3, campaignsAt: timeout},
 		"an old report":           {voters: 3, reports: []orphan{{from: 3, tick: 2}}, campaignsAt: timeout},
 		"a longer log":            {voters: 3, reports: []orphan{{from: 3, tick: 10, more: 1}}, campaignsAt: timeout},
 		"large frames arrive":     {voters: 3, reports: []orphan{{from: 3, tick: 10}}, largeFrames: true, campaignsAt: timeout},

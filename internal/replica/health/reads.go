@@ -5,8 +5,7 @@ import "slices"
 // A leader reads old entries in the background, so its heartbeats and writes go on while such a read hangs.
 // Its signs outlast its term. Otherwise a preferred member would take the leadership back at once.
 
-// readSigns returns what this member finds about its reads of old entries. Versions up to 0.10 ignore these
-// signs, so SlowDisk comes with them.
+// readSigns returns what this member finds about its reads of old entries. SlowDisk comes with these signs.
 func (s *State) readSigns(v *View) Signs {
 	signs := HangingRead.when(v.readHangs()) | SlowReads.when(s.known().heldUp == v.Commit+1)
 	return signs | SlowDisk.when(signs != 0)

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// The status of a member of version 0.7 has these texts in place of its signs.
+// The status of a member of the last release has these texts in place of its signs.
 func TestReleasedCausesAreRecognized(t *testing.T) {
 	for signs, cause := range map[Signs]string{
 		Silent:                 "it does not answer",

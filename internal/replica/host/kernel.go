@@ -169,9 +169,7 @@ func (k *Kernel) Attach(driver Driver, network Network, batches LogWriter, engin
 	engines.Load = &k.load
 	engines.Tick = k.cfg.Tick
 	engines.VerifyTicks = uint64(k.cfg.VerifyEvery / k.cfg.Tick)
-	if extents := k.greeter.Extents; extents != nil {
-		engines.Synced = extents.Synced
-	}
+	engines.Synced = k.greeter.Extents.Synced
 	for i := range engines.Workers {
 		engines.Worker = i
 		k.workers = append(k.workers, &Worker{kernel: k, index: int(i), engine: engine.New(engines), wake: make(chan struct{}, 1)})

@@ -106,12 +106,17 @@ func remedyOfConnecting(err error, runs bool) string {
 	return remedyAbsent
 }
 
+func isTooOld(err error) bool {
+	_, is := errors.AsType[*wire.TooOldError](err)
+	return is
+}
+
 // remedyOfGreeting says what to do if the handshake of TLS or the greeting fails.
 func remedyOfGreeting(err error) string {
 	var plain tls.RecordHeaderError
 	var remote *net.OpError
 	switch {
-	case err == nil, errors.Is(err, wire.ErrRefused), errors.Is(err, wire.ErrTooOld):
+	case err == nil, errors.Is(err, wire.ErrRefused), isTooOld(err):
 		return ""
 	case errors.Is(err, checked.ErrGarbled):
 		return remedyGarbled

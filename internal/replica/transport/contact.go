@@ -235,7 +235,7 @@ func (c *contact) describe() belonging.Contact {
 		}
 		return known
 	case len(o.causes) == 1:
-		return belonging.Contact{Trouble: o.causes[0].String(), TooOld: errors.Is(o.causes[0].err, wire.ErrTooOld)}
+		return belonging.Contact{Trouble: o.causes[0].String(), TooOld: isTooOld(o.causes[0].err)}
 	case len(o.causes) == 0 && !o.since.IsZero() && time.Since(o.since) >= slowAfter:
 		return belonging.Contact{Trouble: cause{err: errSlow, remedy: remedySilent}.String()}
 	}

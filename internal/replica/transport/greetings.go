@@ -55,18 +55,15 @@ func (e *Events) Refusing(g *wire.Greeting, a *wire.Answer, mistaken error) {
 
 var errRecovered = fmt.Errorf("it %s", phrase.Recovered)
 
-// Refusal returns an error if an answer allows no connection. It then returns the answer, too, unless its version is
-// too old to be understood.
-func Refusal(host uint64, address string, a *wire.Answer) (*wire.Answer, error) {
+// Refusal returns an error if an answer allows no connection.
+func Refusal(host uint64, address string, a *wire.Answer) error {
 	switch {
-	case a.IsTooOld():
-		return nil, wire.ErrTooOld
 	case a.Recovered:
-		return a, fmt.Errorf("%w %d at %s: %w", wire.ErrRefused, host, address, errRecovered)
+		return fmt.Errorf("%w %d at %s: %w", wire.ErrRefused, host, address, errRecovered)
 	case a.Refused != "":
-		return a, fmt.Errorf("%w %d at %s: %s", wire.ErrRefused, host, address, a.Refused)
+		return fmt.Errorf("%w %d at %s: %s", wire.ErrRefused, host, address, a.Refused)
 	}
-	return nil, nil
+	return nil
 }
 
 // DialFailed is called when this host has got no connection for frames. `refusal` may be nil. The result is the

@@ -143,7 +143,7 @@ func (l *listener) handle(ctx context.Context, conn net.Conn) error {
 		return errors.Join(errors.New(answer.Refused), wire.WriteGreeting(conn, answer))
 	}
 	_, secured := conn.(*tls.Conn)
-	answer.Checked = g.CanCheck && (!secured || !g.TLS) // a sidecar may end the TLS of one side
+	answer.Checked = !secured || !g.TLS // a sidecar may end the TLS of one side
 	if g.Purpose != wire.PurposeFrames {
 		return l.transport.cfg.Events.Serve(newClosable(conn, conn), &g, answer.Checked)
 	}
@@ -174,7 +174,7 @@ func (l *listener) handle(ctx context.Context, conn net.Conn) error {
 	return l.receive(stream, l.greeter.Sender(&g))
 }
 
-// notGreeted names the cause if a connection has failed because of TLS or a checksum. It says nothing about other
+// notGreeted names the cause if a connection has failed because of TLS, a checksum or an old release. It says nothing about other
 // connections without a greeting, such as health checks.
 func (l *listener) notGreeted(conn net.Conn, err error) error {
 	var plain tls.RecordHeaderError
@@ -190,6 +190,8 @@ func (l *listener) notGreeted(conn net.Conn, err error) error {
 	case errors.Is(err, wire.ErrTLS):
 		return wire.WriteGreeting(conn, wire.Answer{Refused: "this member has no TLS configured, " +
 			"but received a TLS connection"}) // the handshake then fails with a clear error
+	case isTooOld(err):
+		return wire.WriteGreeting(conn, wire.Answer{Version: wire.ProtocolVersion, Refused: err.Error()})
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 // link that drops large packets. TCP would then repeat the frames after ever longer pauses, and go on long after the link
 // is mended. So a ping tells how many bytes have arrived, and the sender ends a connection that is stuck.
 //
-// A ping is a uvarint: that number plus one, or noCount. Commit 127d18f5 always sends noCount, and ignores the content.
+// A ping is a uvarint: that number plus one, or noCount.
 const noCount = 0
 
 var errStuck = errors.New("replica: the remote host responds to pings, but data sent on this connection does not reach it")

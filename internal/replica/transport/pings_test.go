@@ -22,7 +22,7 @@ func TestOnlyAStuckConnectionIsEnded(t *testing.T) {
 	}{
 		{"all has arrived", 1, 1000, true, io.EOF, time.Minute},
 		{"a slow link", 15, 1, true, io.EOF, time.Minute},
-		{"a receiver that is busy, or of an earlier version", 0, 0, false, io.EOF, time.Minute},
+		{"a receiver that is busy", 0, 0, false, io.EOF, time.Minute},
 		{"nothing arrives", 0, 0, true, errStuck, 6 * time.Second},
 		{"the last byte is missing", 1, 999, true, errStuck, 6 * time.Second},
 	} {

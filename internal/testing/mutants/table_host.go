@@ -157,11 +157,12 @@ var tableHost = []Mutant{
 	{
 		Number: "F25", Name: "checksum-of-greeting-ignored", File: "internal/replica/wire/greeting_bytes.go",
 		Change: "A greeting is not checked. A flipped bit makes a sound member look like another one, or turns the checks off.",
-		Old:    " || hasWrongSum(data)",
+		Old:    "string(data[end:]) != endAfter(data[:end]) || ",
 	},
 	{
-		Number: "F26", Name: "checksums-not-offered", File: "internal/replica/transport/dialer.go",
-		Change: "A host connects like version 0.7, without checksums.",
-		Old:    "	g.CanCheck = true\n",
+		Number: "F26", Name: "checksums-not-offered", File: "internal/replica/transport/listener.go",
+		Change: "A host accepts connections without checksums.",
+		Old:    "	answer.Checked = !secured || !g.TLS",
+		New:    "	answer.Checked = false && secured",
 	},
 }

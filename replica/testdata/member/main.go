@@ -1,8 +1,8 @@
 // Member runs one member of a counter, for tests with several versions of the library. Its arguments
 // are an id, a directory, and the members as JSON. If a fourth one is "peers", it uses the addresses of the
-// members as Peers, and draws its id. With "host", it runs a Host. It answers each line of its input with one line.
+// members as Peers, and draws its id. It answers each line of its input with one line.
 //
-// It must build with every released version. So it finds later fields and methods at run time.
+// It must also build with 0.2, whose clusters have no id. So it finds later fields and methods at run time.
 package main
 
 import (
@@ -50,7 +50,7 @@ func main() {
 		fields.FieldByName("Peers").Set(reflect.ValueOf(slices.Sorted(maps.Values(cfg.Members))))
 		cfg.ID, cfg.Members = 0, nil
 	}
-	m, err := open(cfg)
+	m, err := replica.Open(context.Background(), cfg, &Counter{})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -64,17 +64,6 @@ func main() {
 	if err := m.Close(); err != nil {
 		log.Print(err)
 	}
-}
-
-func open(cfg replica.Config) (*replica.Member[*Counter, Add, int], error) {
-	if !slices.Contains(os.Args[4:], "host") {
-		return replica.Open(context.Background(), cfg, &Counter{})
-	}
-	h, err := replica.NewHost(cfg)
-	if err != nil {
-		return nil, err
-	}
-	return replica.Start(context.Background(), h, replica.Group{ID: 1}, &Counter{})
 }
 
 // laterCalls are the methods that commit 8806283 lacks.
