@@ -71,10 +71,7 @@ func (e *Engine) tidy(ctx context.Context) {
 func (m *Machine) tidy(slack int64) {
 	m.saving <- struct{}{}
 	defer func() { <-m.saving }()
-	_ = m.store.Tidy(slack, func() error { // the store keeps a failure that lasts
-		_, err := m.save()
-		return err
-	})
+	_ = m.store.Tidy(slack, m.save) // the store keeps a failure that lasts
 }
 
 // reclaim implements pages.Store.Reclaim.

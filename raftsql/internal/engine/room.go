@@ -150,7 +150,7 @@ func (e *Engine) takeCensus(ctx context.Context) *census {
 		known[r.ID] = r.room
 	}
 	for _, s := range e.Survey(ctx) {
-		if u := s.Usage; u != nil && u.DiskSize > 0 { // version 0.5 reports no room
+		if u := s.Usage; u != nil && u.DiskSize > 0 {
 			known[s.ID] = cmp.Or(u.Room, min(u.DiskSize, u.DiskFree+u.LogSize+e.Outline().Size))
 		}
 	}

@@ -115,7 +115,7 @@ func (w *wreck) buildFrom(source *pages.FlatSource) error {
 	if short != nil && s.Format == engine.Blank {
 		return short
 	}
-	if short = cmp.Or(short, s.checkSkipped()); short != nil {
+	if short = cmp.Or(short, s.calls.finish()); short != nil {
 		w.doubt("Later transactions may be missing: %v.", short)
 	}
 	w.compareWithMark()

@@ -1,179 +1,115 @@
+// Package former reads the data of version 0.4, for package export. The log of that version holds calls of the program's
+// commands, which every member ran on a plain SQLite file.
+//
+// It is frozen, with package sqlconn: a call must have the same effect here as it had in version 0.4.
 package former
 
 import (
-	"bufio"
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 
-	"github.com/raft/raft"
-	"github.com/raft/raft/raftsql/internal/engine"
-	"github.com/raft/raft/raftsql/internal/former/internal/state"
-	"github.com/raft/raft/raftsql/internal/turn"
-	"github.com/raft/raft/replica"
-	"github.com/raft/raft/replica/sqlitefile"
+	"github.com/raft/raft/raftsql/internal/command"
+	"github.com/raft/raft/raftsql/internal/former/sqlconn"
 )
 
-// machine implements engine.Wrapper and replica.Positioned. While the log holds calls, it suspends the pages.
-type machine struct {
-	pages   *engine.Machine
-	calls   *state.Machine
-	dir     string
-	failure error // kept until Commit, which ends the member
+// Machine applies entries to a database file, each in one transaction.
+type Machine struct {
+	program *command.Program
+	conn    *sqlconn.Conn
+	now     int64 // the latest entry.Time
+	paused  bool  // by a kindNote
+	// refusals holds the errors that the missing migrations do not explain.
+	refusals map[string]bool
+	// failure is the first error that the members of version 0.4 may not have had.
+	failure error
 }
 
-var errRunsCalls = turn.NoEffect(state.ErrPaused)
-
-func (m *machine) runsCalls() bool { return m.pages.Format() == engine.Suspended }
-
-func (m *machine) Applied() (uint64, error) {
-	index, err := m.pages.Applied()
+// Open opens or creates a database. Nothing is synced.
+func Open(p *command.Program, path string) (*Machine, error) {
+	conn, err := sqlconn.Open(path, "")
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	index, err = m.openCalls(index)
+	m := &Machine{program: p, conn: conn}
+	m.exec("PRAGMA synchronous = OFF; PRAGMA journal_mode = MEMORY; PRAGMA cache_size = -16384")
+	m.failure = cmp.Or(m.failure, setUp(conn))
+	m.each("SELECT clock FROM raftsql_state", nil, func(r sqlconn.Row) { m.now = r.ColumnInt64(0) })
+	m.loadPaused()
+	if m.failure != nil {
+		return nil, errors.Join(m.failure, conn.Close())
+	}
+	return m, nil
+}
+
+// Close closes the database.
+func (m *Machine) Close() error { return m.conn.Close() }
+
+// Apply applies an entry of the log. A call that the members have refused changes nothing, and is no error.
+func (m *Machine) Apply(data []byte) error {
+	e, err := decode(data)
 	if err != nil {
-		return 0, fmt.Errorf("raftsql: opening the database in %s: %w", m.dir, err)
+		return err
 	}
-	return index, nil
-}
-
-// openCalls returns the applied index of the member, given that of its pages.
-func (m *machine) openCalls(ofPages uint64) (uint64, error) {
-	if has, err := m.calls.HasFiles(); !has {
-		return ofPages, err
+	m.now = max(m.now, e.Time)
+	m.conn.Missing = nil
+	m.exec("BEGIN; DELETE FROM raftsql_state WHERE 0") // changes() must not tell what came before
+	refusal := m.perform(e)
+	if refusal == nil {
+		m.exec("COMMIT")
 	}
-	if m.pages.Format() == engine.Pages {
-		m.calls.Remove()
-		return ofPages, nil
-	}
-	index, err := m.calls.Applied()
-	if err != nil {
-		return 0, err
-	}
-	if hasCalls := m.calls.Clock() != 0; hasCalls {
-		m.pages.Suspend(errRunsCalls)
-	} else {
-		index = max(index, ofPages)
-	}
-	m.pages.StartAt(index)
-	return index, nil
-}
-
-// ResumeDamaged refuses the former database, which has no checksums.
-func (m *machine) ResumeDamaged() (uint64, error) {
-	if has, err := m.calls.HasFiles(); has || err != nil {
-		return 0, cmp.Or(err, errRunsCalls)
-	}
-	index, err := m.pages.ResumeDamaged()
-	if err == nil {
-		m.failure = nil
-	}
-	return index, err
-}
-
-func (m *machine) At(p replica.Position) {
-	m.calls.At(p)
-	m.pages.At(p)
-}
-
-func (m *machine) Preview(index uint64, entry []byte) { m.pages.Preview(index, entry) }
-
-func (m *machine) Pin() (io.ReaderAt, int64, func()) { return m.pages.Pin() }
-
-func (m *machine) Apply(data []byte) engine.Result {
-	isCall := len(data) > 0 && turn.Kind(data[0]) < turn.Ask
-	if isCall && m.pages.Format() == engine.Blank {
-		m.pages.Suspend(errRunsCalls)
-		_, m.failure = m.calls.Applied()
-	}
-	switch {
-	case m.failure != nil:
-		return engine.Result{Err: m.failure}
-	case !isCall:
-		return m.pages.Apply(data)
-	case m.runsCalls():
-		return engine.Result(m.calls.Apply(data))
-	default:
-		return engine.Result{Err: state.ErrPaused}
-	}
-}
-
-func (m *machine) Commit(index uint64) error {
-	if index == 0 && errors.Is(m.failure, raft.ErrDataLoss) { // Restore mends that
-		m.failure = nil
-	}
-	switch {
-	case m.failure != nil:
-	case m.runsCalls():
-		m.failure = m.commitCalls(index)
-	case index > 0 && m.pages.Outline().Format == engine.Suspended:
-		m.failure = m.commitSwitch(index)
-	default:
-		m.failure = m.pages.Commit(index)
+	m.rollBack()
+	if cause := cmp.Or(m.conn.Missing, refusal); cause != nil && cause != errPaused && (e.Kind == kindCall || e.Kind == kindTick) {
+		m.requireNoMigration(e, cause)
 	}
 	return m.failure
 }
 
-func (m *machine) commitCalls(index uint64) error {
-	if err := m.pages.Err(); err != nil {
-		return err
+// rollBack ends the transaction, unless it has ended. SQL such as INSERT OR ROLLBACK ends it, too.
+func (m *Machine) rollBack() {
+	m.failure = cmp.Or(m.failure, m.conn.Failure())
+	if m.conn.InTransaction() {
+		m.exec("ROLLBACK; SELECT 1 FROM raftsql_state") // a query makes SQLite forget an undone schema
 	}
-	if err := m.calls.Commit(index); err != nil {
-		return err
-	}
-	return m.pages.Commit(index)
 }
 
-// commitSwitch removes the former database only when the pages are durable.
-func (m *machine) commitSwitch(index uint64) error {
-	if err := m.pages.Commit(index); err != nil {
-		return err
+// exec runs SQL of the library. After a failure, it does nothing.
+func (m *Machine) exec(query string, args ...any) { m.each(query, args, nil) }
+
+func (m *Machine) each(query string, args []any, f func(sqlconn.Row)) {
+	if m.failure == nil {
+		m.failure = m.conn.Each(query, args, f)
 	}
-	if err := m.pages.Sync(); err != nil {
-		return err
-	}
-	m.calls.Remove()
-	return nil
 }
 
-func (m *machine) Sync() error {
-	if saved, err := m.pages.Checkpoint(); saved || err != nil {
-		return err
+// requireNoMigration fails if a call has met an error only because the program is ahead of the database. The members
+// have run that call with an earlier program, and may have applied it.
+func (m *Machine) requireNoMigration(e entry, cause error) {
+	done, err := migrationsOf(m.conn)
+	key := fmt.Sprint(len(done), e.Name, cause)
+	if m.failure = cmp.Or(m.failure, err); m.failure != nil || len(done) >= len(m.program.Migrations) || m.refusals[key] {
+		return
 	}
-	return m.calls.Sync()
+	if !m.failsAfterMigrations(e, len(done), cause) {
+		m.failure = cmp.Or(m.failure, fmt.Errorf("a call of %q is from before migration %d, and this program cannot run it "+
+			"on that older schema: %w", e.Name, len(done)+1, cause))
+	}
+	if m.refusals == nil || len(m.refusals) > 10000 {
+		m.refusals = map[string]bool{}
+	}
+	m.refusals[key] = true
 }
 
-func (m *machine) Snapshot() (func(io.Writer) error, error) {
-	if m.runsCalls() {
-		return m.calls.Snapshot()
-	}
-	return m.pages.Snapshot()
-}
-
-func (m *machine) Digest() (func(replica.DigestWriter) error, error) {
-	if m.runsCalls() {
-		return m.calls.Digest()
-	}
-	return m.pages.Digest()
-}
-
-func (m *machine) Restore(from io.Reader) error {
-	r := bufio.NewReader(from)
-	if first, _ := r.Peek(len(sqlitefile.Magic)); string(first) != sqlitefile.Magic {
-		return m.pages.Restore(r)
-	}
-	if !m.runsCalls() {
-		if err := m.pages.Clear(); err != nil { // the checkpoint must not hide the new database
-			return err
+// failsAfterMigrations tries a call after the missing migrations, and undoes both.
+func (m *Machine) failsAfterMigrations(e entry, done int, cause error) bool {
+	m.exec("BEGIN")
+	defer m.rollBack()
+	for i := done; i < len(m.program.Migrations); i++ {
+		if m.migrate(entry{Number: uint64(i + 1), Input: []byte(m.program.Migrations[i])}) != nil {
+			return !sqlconn.IsMissing(cause)
 		}
-		if _, err := m.calls.Applied(); err != nil {
-			return err
-		}
-		m.pages.Suspend(errRunsCalls)
 	}
-	return m.calls.Restore(r)
+	m.conn.Missing = nil
+	refusal := m.perform(e)
+	return fmt.Sprint(cmp.Or(m.conn.Missing, refusal)) == cause.Error()
 }
-
-func (m *machine) Close() error { return cmp.Or(m.pages.Close(), m.calls.Close()) }

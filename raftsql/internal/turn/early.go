@@ -3,8 +3,7 @@ package turn
 import "time"
 
 // In a queue, single statements begin when the last change of the predecessor has arrived, before it is committed. That
-// is a guess too, and fails only if the log loses that change. Members of version 0.5 interpret the log entries of
-// guesses in the same way.
+// is a guess too, and fails only if the log loses that change.
 
 // EarlyTicket returns the ticket for which BeginEarly would help, or 0.
 func (w *Writer) EarlyTicket() uint64 {

@@ -1,7 +1,7 @@
 package turn
 
 // Keys names the rows that differ between two versions. It precedes the last part of their change, as a Probe with
-// further bytes. The State ignores those, also in version 0.5:
+// further bytes. The State ignores those:
 //
 //	keysFormat (1 byte), From (8), To (8), Set
 type Keys struct {

@@ -1,7 +1,6 @@
 package turn
 
-// A note is a message between the archivers of a cluster. Like Keys, it is a Probe with further bytes, which the State
-// and earlier versions ignore.
+// A note is a message between the archivers of a cluster. Like Keys, it is a Probe with further bytes, which the State ignores.
 const noteFormat = 2
 
 // EncodeNote returns the entry for a note.

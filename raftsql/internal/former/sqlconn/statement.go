@@ -161,15 +161,13 @@ func (c *Conn) step(ctx context.Context, s *statement) (more bool, _ error) {
 	switch {
 	case now.refusal != nil:
 		return false, now.refusal
-	case now.Reading != nil && !s.ReadOnly():
-		return false, errors.New("raftsql: a read cannot write: use a command")
 	case now.active:
 		s.meter = meter{Context: ctx, session: now}
 		defer c.raw.SetInterrupt(c.raw.SetInterrupt(&s.meter))
 	}
 	c.running = s
 	more = s.Step()
-	if now.active && now.Reading == nil {
+	if now.active {
 		now.steps += int64(uint32(s.Status(sqlite3.STMTSTATUS_VM_STEP, true)))
 		now.limit(now.steps)
 		if now.refusal == nil && c.raw.GetAutocommit() { // further statements would commit by themselves
@@ -194,11 +192,7 @@ type meter struct {
 }
 
 func (m *meter) Err() error {
-	if s := m.session; s.Reading != nil {
-		s.refusal = cmp.Or(s.refusal, s.Reading.Err(), m.Context.Err())
-	} else {
-		m.calls++
-		s.limit(s.steps + m.calls*900 - 1e6)
-	}
+	m.calls++
+	m.session.limit(m.session.steps + m.calls*900 - 1e6)
 	return m.session.refusal
 }

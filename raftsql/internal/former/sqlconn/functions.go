@@ -102,7 +102,7 @@ func (c *Conn) pinTime(f dateFunction, args []any) ([]any, error) {
 	for i, arg := range args {
 		text, _ := arg.(string)
 		switch word := strings.ToLower(text); {
-		case i >= f.firstModifier && (word == "localtime" || word == "utc") && c.session.Reading == nil:
+		case i >= f.firstModifier && (word == "localtime" || word == "utc"):
 			return nil, fmt.Errorf("the modifier '%s' depends on the time zone of each member; 'now' is in UTC", word)
 		case i < f.firstTime || i >= f.firstModifier || word != "now" && word != "subsec" && word != "subsecond":
 			continue

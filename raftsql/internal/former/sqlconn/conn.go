@@ -56,8 +56,6 @@ type Session struct {
 	Seed [32]byte
 	// Steps limits the instructions of SQLite's virtual machine, which all members count alike.
 	Steps int64
-	// Reading is the context of a read, and nil for a command. A read may not write, and has no limit of Steps.
-	Reading context.Context
 }
 
 type session struct {
@@ -254,20 +252,6 @@ func (c *Conn) EnforceForeignKeys(on bool) error {
 	})
 }
 
-// CopyTo writes the pages that the open transaction sees to a new database, until ctx ends.
-func (c *Conn) CopyTo(ctx context.Context, path, vfs string) error {
-	return c.guard(func() error {
-		b, err := c.raw.BackupInit("main", uriOf(path, vfs)+"&_pragma=journal_mode(off)&_pragma=synchronous(off)")
-		if err != nil {
-			return err
-		}
-		for done := false; !done && err == nil; err = cmp.Or(err, ctx.Err()) {
-			done, err = b.Step(1024)
-		}
-		return cmp.Or(err, b.Close())
-	})
-}
-
 // Row is a row of Each. It is valid during the call.
 type Row = *sqlite3.Stmt
 
@@ -284,12 +268,6 @@ func (c *Conn) Texts(query string, args ...any) (all []string, err error) {
 	err = c.Each(query, args, func(r Row) { all = append(all, r.ColumnText(0)) })
 	return all, err
 }
-
-// Quote returns the SQL for the name of a table or a column.
-func Quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
-
-// EndWith makes the SQL of the library fail once ctx has ended.
-func (c *Conn) EndWith(ctx context.Context) { c.raw.SetInterrupt(ctx) }
 
 // IsMissing reports whether an error is one for Conn.Missing.
 func IsMissing(err error) bool {

@@ -38,9 +38,9 @@ func (c *Conn) authorize(action sqlite3.AuthorizerActionCode, first, second, sch
 		s.denied = "a member that restarts would lack temporary tables, views and triggers"
 	case action == sqlite3.AUTH_CREATE_VTABLE:
 		s.denied = "virtual tables are not supported"
-	case action == sqlite3.AUTH_FUNCTION && s.Reading == nil && slices.Contains(ofTheBuild, second):
+	case action == sqlite3.AUTH_FUNCTION && slices.Contains(ofTheBuild, second):
 		s.denied = fmt.Sprintf("%s could differ between members", second)
-	case action == sqlite3.AUTH_FUNCTION && s.Reading == nil && strings.HasPrefix(second, "decimal"):
+	case action == sqlite3.AUTH_FUNCTION && strings.HasPrefix(second, "decimal"):
 		s.denied = "the extension decimal reports a large number as a lack of memory, which would end all members"
 	case writes && first == "sqlite_sequence" && (action == sqlite3.AUTH_INSERT || second == "seq"):
 		s.denied = "only AUTOINCREMENT may set its counters; insert a row with the wanted id"
@@ -61,11 +61,6 @@ func altersSchema(action sqlite3.AuthorizerActionCode) bool {
 // checkRowID is called for each row that is written.
 func (c *Conn) checkRowID(_ sqlite3.AuthorizerActionCode, _, table string, id int64) {
 	if id == math.MaxInt64 && c.session.active && c.session.refusal == nil {
-		c.session.refusal = HighestRowID(table)
+		c.session.refusal = fmt.Errorf("raftsql: table %q must not have the rowid 2^63-1, because each member would choose the next ones at random", table)
 	}
-}
-
-// HighestRowID returns the error for a table that has the highest possible rowid.
-func HighestRowID(table string) error {
-	return fmt.Errorf("raftsql: table %s must not have the rowid 2^63-1, because each member would choose the next ones at random", Quote(table))
 }
