@@ -1,6 +1,8 @@
 package replica_test
 
 import (
+	"context"
+	"fmt"
 	"net"
 	"sync/atomic"
 	"testing"
@@ -125,6 +127,111 @@ func TestLeadOnMemberThatHasMissedTheAddition(t *testing.T) {
 		c.Heal()
 		require.NoError(t, c.Member(3).Lead(ctx, 4))
 	})
+}
+
+// In each case, member 1 is about to lose its leadership or has lost it, but the caller still knows it as the leader.
+func TestLeadDoesNotTrustAnOldView(t *testing.T) {
+	// beginHandover leaves member 2 in its campaign, which waits for its disk.
+	beginHandover := func(t *testing.T, c *cluster) {
+		c.SlowDisk(2, 2*tick)
+		require.ErrorIs(t, c.Member(1).Lead(within(t, tick/2), 2), context.DeadlineExceeded)
+	}
+	for name, tt := range map[string]struct {
+		caller  uint64
+		prepare func(*testing.T, *cluster)
+	}{
+		"the leader is handing over": {1, beginHandover},
+		"the leader has missed an election": {1, func(t *testing.T, c *cluster) {
+			beginHandover(t, c)
+			c.CutOff(1)
+			_, err := c.Member(2).Leading(within(t, time.Minute))
+			require.NoError(t, err)
+		}},
+		"a follower has missed an election": {3, func(t *testing.T, c *cluster) {
+			c.CutOff(3)
+			require.NoError(t, c.Member(2).Lead(within(t, time.Minute), 2))
+		}},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			c := newCluster(t, 3)
+			require.NoError(t, c.Member(1).Lead(t.Context(), 1))
+			c.addAndSettle(1, 1)
+			tt.prepare(t, c)
+			require.EqualValues(t, 1, statusOf(c.Member(tt.caller)).Leader)
+			time.AfterFunc(tick, c.Heal)
+
+			require.NoError(t, c.Member(tt.caller).Lead(within(t, time.Minute), 1))
+			time.Sleep(30 * tick)
+			assert.EqualValues(t, 1, c.Leader())
+		})
+	}
+}
+
+func TestLeadFailsForALeaderWithoutMajority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		require.NoError(t, c.Member(1).Lead(t.Context(), 1))
+		c.CutOff(1)
+		err := c.Member(1).Lead(t.Context(), 1)
+		assert.ErrorIs(t, err, context.DeadlineExceeded)
+		assert.ErrorContains(t, err, "member 1 has not become the leader")
+	})
+}
+
+// If the view is right, Lead needs no election, no entry, no tick, and no state machine.
+func TestLeadConfirmsThePresentLeaderAtOnce(t *testing.T) {
+	for name, prepare := range map[string]func(*testing.T, *cluster){
+		"all is well":      func(*testing.T, *cluster) {},
+		"a member is down": func(_ *testing.T, c *cluster) { c.stop(3) },
+		"the group rests":  func(*testing.T, *cluster) { time.Sleep(time.Minute) },
+		"the state machines are busy": func(t *testing.T, c *cluster) {
+			for id := uint64(1); id <= 3; id++ {
+				go c.Member(id).Read(t.Context(), func(Counters) { <-t.Context().Done() })
+			}
+			synctest.Wait()
+			_, err := c.Member(1).Do(within(t, tick), Add{"n", 1})
+			require.ErrorIs(t, err, replica.ErrUnknownOutcome)
+		},
+	} {
+		for _, caller := range []uint64{1, 2} {
+			runInBubble(t, fmt.Sprintf("%s, on member %d", name, caller), func(t *testing.T) {
+				c := newCluster(t, 3, func(cfg *replica.Config) { cfg.Quiesce = true })
+				require.NoError(t, c.Member(1).Lead(t.Context(), 1))
+				prepare(t, c)
+				before, logged, start := statusOf(c.Member(1)), c.Member(1).Logged(), time.Now()
+
+				require.NoError(t, c.Member(caller).Lead(t.Context(), 1))
+				assert.Zero(t, time.Since(start))
+				assert.Equal(t, before.Term, statusOf(c.Member(1)).Term)
+				assert.Equal(t, logged, c.Member(1).Logged())
+			})
+		}
+	}
+}
+
+// Member 3 asks for a transfer to member 2, and the network delays its request.
+func TestLateTransferRequestCountsOnlyInItsTerm(t *testing.T) {
+	for name, tt := range map[string]struct {
+		meanwhile []uint64 // the targets of other calls of Lead
+		want      uint64
+	}{
+		"the same term": {want: 2},
+		"a later term":  {meanwhile: []uint64{2, 1}, want: 1},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			c := newCluster(t, 3)
+			require.NoError(t, c.Member(1).Lead(t.Context(), 1))
+			c.addAndSettle(1, 1)
+			c.CutOff(3)
+			require.ErrorIs(t, c.Member(3).Lead(within(t, tick/2), 2), context.DeadlineExceeded)
+			for _, id := range tt.meanwhile {
+				require.NoError(t, c.Member(id).Lead(t.Context(), id))
+			}
+			c.Heal()
+			time.Sleep(30 * tick)
+			assert.Equal(t, tt.want, c.Leader())
+		})
+	}
 }
 
 // slowlyClosed delays the end of a host.

@@ -108,7 +108,10 @@ func (m *Member[M, C, R]) Move(ctx context.Context, id uint64, address string) e
 	return m.member.Move(ctx, id, address)
 }
 
-// Lead makes a member the leader, and waits until it leads. It fails for a non-voter.
+// Lead makes a member the leader, and waits until a majority has confirmed that it leads. It fails for a non-voter.
+//
+// The leadership may move again at any time: after a failure, for [Config.Priority], or for another call of Lead, even
+// one that has returned an error.
 func (m *Member[M, C, R]) Lead(ctx context.Context, id uint64) error {
 	err := m.member.Lead(ctx, id)
 	if notify.IsClosed(m.member.Ended()) {

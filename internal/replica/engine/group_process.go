@@ -122,6 +122,7 @@ func (g *Group) apply(rd *raft.Ready) error {
 		}
 	}
 	g.reads.answer(rd.ReadStates)
+	g.endLeaderChecks(rd.ReadStates)
 	return nil
 }
 

@@ -88,25 +88,29 @@ func (m *Member) Lead(ctx context.Context, id uint64) error {
 	if view, _ := m.now(); !m.has(id) || view.Members.NonVoter(id) && view.Lead != 0 {
 		_ = m.catchUp(ctx) // it may have just been added or promoted. After an error, the view is the best there is
 	}
-	w := watchdog{member: m, need: needsLog, operator: true, other: id}
+	w := watchdog{member: m, operator: true, other: id}
+	confirmed := make(chan struct{}, 1)
 	for {
 		view, changed := m.now()
 		if notify.IsClosed(m.ended) {
 			return m.err // the view is out of date
 		}
-		if view.Lead == id {
-			return nil
-		}
-		if _, known := view.Members.Addresses[id]; !known && len(view.Members.Addresses) > 0 {
+		switch _, known := view.Members.Addresses[id]; {
+		case view.Lead == id: // the view may name a leader that was replaced
+			w.need = needsAnswer
+			m.worker.Event(func(e *engine.Engine) { e.CheckLeader(m.group, id, confirmed) })
+		case !known && len(view.Members.Addresses) > 0:
 			return fmt.Errorf("replica: member %d cannot lead: %w", id, engine.RefusedUnknown)
-		}
-		if view.Members.NonVoter(id) {
+		case view.Members.NonVoter(id):
 			return fmt.Errorf("replica: member %d cannot lead: it is a non-voter; to promote it to a voter, "+
 				"call Add without NonVoter", id)
+		default:
+			w.need = needsLog
+			m.worker.Event(func(e *engine.Engine) { e.Transfer(m.group, id) })
 		}
-		g := m.group
-		m.worker.Event(func(e *engine.Engine) { e.Transfer(g, id) })
 		select {
+		case <-confirmed:
+			return nil
 		case <-changed:
 		case <-time.After(m.host.cfg.Tick): // ask again: a new leader refuses until it has heard from the target
 			if err := w.check(ctx); err != nil {
