@@ -12,10 +12,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/race"
 )
 
 const (
@@ -38,7 +38,7 @@ type Options struct {
 
 // Run fails t if the cluster breaks a rule.
 func Run(t *testing.T, o Options) {
-	synctest.Test(t, func(t *testing.T) {
+	race.Bubble(t, func(t *testing.T) {
 		c := newCluster(t, o)
 		clients := c.startClients()
 		defer clients.stop()

@@ -1,4 +1,5 @@
-// Package race lets tests do less work under the race detector, where they run many times slower.
+// Package race lets tests do less work under the race detector, where they run many times slower. It also
+// keeps the detector from crashing in virtual time.
 package race
 
 import "testing"
