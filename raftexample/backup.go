@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/oserr"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/kvstore"
 	"github.com/raft/raft/raftexample/member"
@@ -166,7 +167,7 @@ func restoreCommand(set *flag.FlagSet) task {
 		}
 		defer func() { err = errors.Join(err, f.Close()) }()
 		dir := member.Dir(*data, *id)
-		only := raftnode.Member{ID: *id, URL: *url}
+		only := api.Member{ID: *id, URL: *url}
 		backup, err := member.Restore(dir, *cluster, only, bufio.NewReaderSize(f, 1<<20))
 		if errors.Is(err, member.ErrUsage) {
 			return usagef("%w", err)
@@ -188,7 +189,7 @@ func restoreCommand(set *flag.FlagSet) task {
 
 // printStart prints the shell command that starts a restored member. If the member needs
 // certificates, it also prints the command that creates them.
-func printStart(m raftnode.Member, cluster, data string, s streams) {
+func printStart(m api.Member, cluster, data string, s streams) {
 	self := quoted(fmt.Sprintf("%d=%s", m.ID, m.URL))
 	s.printf("  raftexample --id %d --cluster-name %s --cluster %s --data %s", m.ID, quoted(cluster), self, quoted(data))
 	if strings.HasPrefix(m.URL, "https:") {

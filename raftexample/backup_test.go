@@ -18,10 +18,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/ports"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/kvstore"
-	"github.com/raft/raft/raftexample/raftnode"
 )
 
 // fill writes some keys through all members in turn, and returns the value of each key.
@@ -155,7 +155,7 @@ func TestBackupRestoreOverTLSNamesCertificates(t *testing.T) {
 func TestBackupRestorePrintsShellCommand(t *testing.T) {
 	var out strings.Builder
 	data, cluster := "my data/it's $HOME", "the second *"
-	printStart(raftnode.Member{ID: 1, URL: "http://127.0.0.1:1"}, cluster, data, streams{out: &out})
+	printStart(api.Member{ID: 1, URL: "http://127.0.0.1:1"}, cluster, data, streams{out: &out})
 	// Let a shell run the printed command, with a function that prints its arguments, one per line.
 	words := must.Do(exec.Command("sh", "-c", "raftexample() { printf '%s\\n' \"$@\"; }\n"+out.String()).Output())
 	o := must.Do(parse(strings.Split(strings.TrimSpace(string(words)), "\n")))

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/httpapi"
-	"github.com/raft/raft/raftexample/kvstore"
 )
 
 const benchUsage = `raftexample bench writes and reads bench/0, bench/1, ...; prints latencies.
@@ -50,8 +50,8 @@ func benchCommand(set *flag.FlagSet) task {
 		switch {
 		case b.clients < 1 || b.keys < 1 || b.duration <= 0 || r.timeout <= 0:
 			return usagef("--clients, --keys, --duration and --timeout must be positive")
-		case b.share < 1 || b.gather < 1 || b.gather > httpapi.MaxBatchOps:
-			return usagef("--share must be positive, and --gather must be 1 to %d", httpapi.MaxBatchOps)
+		case b.share < 1 || b.gather < 1 || b.gather > api.MaxBatchOps:
+			return usagef("--share must be positive, and --gather must be 1 to %d", api.MaxBatchOps)
 		case b.reads < 0 || b.reads > 100:
 			return usagef("--reads is a percentage, 0 to 100")
 		case b.size < 0 || b.size > httpapi.MaxValueBytes:
@@ -123,7 +123,7 @@ func (b *bench) request(ctx context.Context, c *client.Client, timeout time.Dura
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if rand.IntN(100) >= b.reads {
-		_, err := c.Put(ctx, key, value, kvstore.Condition{})
+		_, err := c.Put(ctx, key, value, api.Condition{})
 		return err
 	}
 	if _, err := c.Get(ctx, key, false); err != nil && err != client.ErrNotFound {

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"text/tabwriter"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/client"
-	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/raftnode"
 )
 
@@ -36,14 +36,14 @@ func membersCommand(set *flag.FlagSet) task {
 		if err != nil || id == 0 {
 			return usagef("%q is not the id of a member", args[1])
 		}
-		safety := raftnode.Checked
+		safety := api.Checked
 		if *force {
-			safety = raftnode.Forced
+			safety = api.Forced
 		}
 		switch {
 		case args[0] == "add" && len(args) == 2:
 			err := c.SetMember(ctx, id, "", *learner, safety)
-			if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Code == httpapi.CodeInvalid {
+			if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Code == api.CodeInvalid {
 				return usagef("member %d is new: give its peer URL, as in members add %d http://host:12379", id, id)
 			}
 			return err

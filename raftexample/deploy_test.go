@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/metrics"
@@ -148,7 +149,7 @@ func told(t *testing.T) string {
 	reg := prometheus.NewRegistry()
 	must.Do(metrics.NewTimings(reg)).Served("/kv/", "GET", 200, 1)
 	require.NoError(t, metrics.Register(reg, metrics.Source{
-		Status:    func() raftnode.Status { return raftnode.Status{Peers: make([]raftnode.PeerProgress, 1)} },
+		Status:    func() api.Status { return api.Status{Peers: make([]api.PeerProgress, 1)} },
 		Stats:     func() raftnode.Stats { return raftnode.Stats{} },
 		DiskUsage: func() (uint64, error) { return 1, nil },
 		DiskFree:  func() (uint64, error) { return 1, nil },

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/member"
-	"github.com/raft/raft/raftexample/raftnode"
 )
 
 type options struct {
@@ -110,7 +110,7 @@ func (o *options) members() []member.Config {
 		cfg.Dir = member.Dir(o.data, cfg.ID)
 		return []member.Config{cfg}
 	}
-	cluster := []raftnode.Member{
+	cluster := []api.Member{
 		{ID: 1, URL: "http://127.0.0.1:12379"},
 		{ID: 2, URL: "http://127.0.0.1:22379"},
 		{ID: 3, URL: "http://127.0.0.1:32379"},

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/raft/raft/internal/cmdline"
-	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/member"
+	"github.com/raft/raft/replica/certs"
 )
 
 // greets reports whether to print instructions for the user. A person is probably trying out the

@@ -13,9 +13,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/raft/raft/internal/cmdline"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/httpapi"
-	"github.com/raft/raft/raftexample/kvstore"
 )
 
 const putUsage = `raftexample put KEY [VALUE] writes VALUE or standard input; prints the revision.
@@ -28,8 +28,8 @@ const putUsage = `raftexample put KEY [VALUE] writes VALUE or standard input; pr
 //
 // The flag refuses revision 0, with an error message that ends with notZero. A script may pass 0
 // after it found no key, and must not get an unconditional write by accident.
-func revisionFlag(set *flag.FlagSet, notZero string) *kvstore.Condition {
-	condition := &kvstore.Condition{}
+func revisionFlag(set *flag.FlagSet, notZero string) *api.Condition {
+	condition := &api.Condition{}
 	set.Func("if-revision", "", func(text string) error {
 		revision, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
@@ -38,7 +38,7 @@ func revisionFlag(set *flag.FlagSet, notZero string) *kvstore.Condition {
 		if revision == 0 {
 			return errors.New("no key has that revision" + notZero)
 		}
-		*condition = kvstore.Condition{Kind: kvstore.IfRevision, Revision: revision}
+		*condition = api.Condition{Kind: api.IfRevision, Revision: revision}
 		return nil
 	})
 	return condition
@@ -88,11 +88,11 @@ func putCommand(set *flag.FlagSet) task {
 	encoded := set.Bool("encoded", false, "")
 	condition := revisionFlag(set, ": --create puts a value only if there is no such key")
 	return asking(remoteFlags(set), func(ctx context.Context, c *client.Client, args []string, s streams) error {
-		if *create && condition.Kind == kvstore.IfRevision {
+		if *create && condition.Kind == api.IfRevision {
 			return usagef("--create and --if-revision: give only one of them")
 		}
 		if *create {
-			condition.Kind = kvstore.IfAbsent
+			condition.Kind = api.IfAbsent
 		}
 		key, err := keyOf(args[0], *encoded)
 		if err != nil {
@@ -166,7 +166,7 @@ are not printable, are percent-encoded: give such keys with --encoded.
 func listCommand(set *flag.FlagSet) task {
 	values := set.Bool("values", false, "")
 	return asking(remoteFlags(set), func(ctx context.Context, c *client.Client, args []string, s streams) error {
-		return c.List(ctx, strings.Join(args, ""), *values, func(item kvstore.Item) error {
+		return c.List(ctx, strings.Join(args, ""), *values, func(item api.Item) error {
 			s.printf("%d\t%s", item.Revision, encodedKey(string(item.Key)))
 			if *values {
 				s.printf("\t%q", item.Data)

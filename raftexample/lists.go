@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/raft/raft/internal/cmdline"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/raftnode"
 )
 
@@ -39,7 +40,7 @@ func (f *listFlag) Set(list string) error {
 }
 
 // clusterFlag is a list of members: 1=http://host:12379,2=http://...
-type clusterFlag struct{ members []raftnode.Member }
+type clusterFlag struct{ members []api.Member }
 
 var errNotUTF8 = errors.New("the member list is not valid UTF-8: type the list by hand, or save the file that it comes " +
 	"from as UTF-8")
@@ -65,17 +66,17 @@ func (f *clusterFlag) Set(list string) error {
 		if err := raftnode.CheckPeerURL(url); err != nil && !errors.Is(err, raftnode.ErrUnspecified) {
 			return err
 		}
-		if err := f.add(raftnode.Member{ID: n, URL: url}); err != nil {
+		if err := f.add(api.Member{ID: n, URL: url}); err != nil {
 			return err
 		}
 	}
-	slices.SortFunc(f.members, func(a, b raftnode.Member) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(f.members, func(a, b api.Member) int { return cmp.Compare(a.ID, b.ID) })
 	return nil
 }
 
 // add adds a member. The list may name a member twice if the address is the same.
-func (f *clusterFlag) add(m raftnode.Member) error {
-	at := slices.IndexFunc(f.members, func(known raftnode.Member) bool { return known.ID == m.ID })
+func (f *clusterFlag) add(m api.Member) error {
+	at := slices.IndexFunc(f.members, func(known api.Member) bool { return known.ID == m.ID })
 	if at < 0 {
 		f.members = append(f.members, m)
 	} else if url := f.members[at].URL; url != m.URL {

@@ -24,9 +24,9 @@ import (
 
 	"github.com/raft/raft/internal/testing/ci"
 	"github.com/raft/raft/internal/testing/ports"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/internal/must"
-	"github.com/raft/raft/raftexample/raftnode"
 )
 
 // patience is how long a test waits for a condition.
@@ -399,7 +399,7 @@ func TestStartErrorExitStatus(t *testing.T) {
 }
 
 func TestFlagClusterInParts(t *testing.T) {
-	three := []raftnode.Member{{ID: 1, URL: "http://a:1"}, {ID: 2, URL: "http://b:1"}, {ID: 3, URL: "http://c:1"}}
+	three := []api.Member{{ID: 1, URL: "http://a:1"}, {ID: 2, URL: "http://b:1"}, {ID: 3, URL: "http://c:1"}}
 	for name, lists := range map[string][]string{
 		"one list":                               {"1=http://a:1,2=http://b:1,3=http://c:1"},
 		"one flag for each":                      {"3=http://c:1", "1=http://a:1", "2=http://b:1"},

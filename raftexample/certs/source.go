@@ -22,14 +22,6 @@ type Files struct {
 // Enabled reports whether any file is named.
 func (f Files) Enabled() bool { return f != Files{} }
 
-// LoadPair reads a certificate chain and its key.
-func LoadPair(certFile, keyFile string) (tls.Certificate, error) {
-	return certs.LoadPair(certFile, keyFile)
-}
-
-// LoadAuthorities reads the certificates of authorities from a file.
-func LoadAuthorities(file string) (*x509.CertPool, error) { return certs.LoadAuthorities(file) }
-
 // Source provides the current certificates of its files to every new connection. If the files
 // are invalid, perhaps because they are being replaced, the last valid ones stay in use.
 type Source struct{ files *certs.Source }

@@ -17,8 +17,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/member"
-	"github.com/raft/raft/raftexample/raftnode"
 )
 
 // asMember names the environment variable that passes a memberSpec to a member's process.
@@ -28,7 +28,7 @@ const asMember = "RAFTEXAMPLE_CHAOS_MEMBER"
 type memberSpec struct {
 	ID      uint64
 	Dir     string
-	Cluster []raftnode.Member
+	Cluster []api.Member
 	Client  string // the address for clients
 	Proxy   string // the proxy for connections to other members, or ""
 	Join    bool

@@ -17,7 +17,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/raft/raft/internal/notify"
-	"github.com/raft/raft/raftexample/httpapi"
+	"github.com/raft/raft/raftexample/api"
 )
 
 // The clients of a group use the same keys at the same time. A group changes its keys from time to
@@ -191,7 +191,7 @@ func (w *clients) listKeys(client int, prefix string, first int) {
 	defer done()
 	a, outcome := w.attempts(request{http.MethodGet, "/kv/?values=true&prefix=" + prefix + ".", "", nil, true, ""}, first)
 	op := porcupine.Operation{ClientId: client, Input: access{}, Call: call, Return: w.now()}
-	var body httpapi.ListBody
+	var body api.ListBody
 	if outcome == served {
 		if err := json.Unmarshal(a.body, &body); err != nil || body.Next != "" {
 			outcome = unserved // an invalid list counts as not served
@@ -419,12 +419,12 @@ func neighbourOf(key string) string {
 // batchOf returns the body of a batch with two operations: the given one, and a read of the key
 // rq.neighbour.
 func batchOf(in access, rq request) string {
-	op := httpapi.BatchOp{Op: httpapi.BatchPut, Key: in.key, Value: []byte(in.value)}
+	op := api.BatchOp{Op: api.BatchPut, Key: in.key, Value: []byte(in.value)}
 	switch in.verb {
 	case get:
-		op.Op, op.Value = httpapi.BatchGet, nil
+		op.Op, op.Value = api.BatchGet, nil
 	case del:
-		op.Op, op.Value = httpapi.BatchDelete, nil
+		op.Op, op.Value = api.BatchDelete, nil
 	case create:
 		op.IfNoneMatch = new("*")
 	case swap:
@@ -435,7 +435,7 @@ func batchOf(in access, rq request) string {
 			op.IdempotencyKey = &rq.header[i+1]
 		}
 	}
-	body, err := json.Marshal(httpapi.BatchBody{Ops: []httpapi.BatchOp{op, {Op: httpapi.BatchGet, Key: rq.neighbour}}})
+	body, err := json.Marshal(api.BatchBody{Ops: []api.BatchOp{op, {Op: api.BatchGet, Key: rq.neighbour}}})
 	if err != nil {
 		panic(err) // strings can always be encoded
 	}
@@ -446,12 +446,12 @@ func batchOf(in access, rq request) string {
 // answer.neighbour. If the whole batch was refused, firstOf returns the refusal.
 func firstOf(a answer) (answer, error) {
 	if a.status != http.StatusOK {
-		if a.code == httpapi.CodeNotFound {
+		if a.code == api.CodeNotFound {
 			return a, errors.New("the member knows no batches")
 		}
 		return a, nil
 	}
-	var batch httpapi.BatchAnswer
+	var batch api.BatchAnswer
 	if err := json.Unmarshal(a.body, &batch); err != nil {
 		return a, err
 	}

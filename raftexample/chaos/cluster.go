@@ -20,14 +20,13 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/notify"
-	"github.com/raft/raft/raftexample/httpapi"
-	"github.com/raft/raft/raftexample/raftnode"
+	"github.com/raft/raft/raftexample/api"
 )
 
 // node is one member, with or without a running process.
 type node struct {
 	spec memberSpec
-	peer raftnode.Member // the id and URL by which other members know this one
+	peer api.Member // the id and URL by which other members know this one
 	// within is a command prefix that runs a process in the member's network namespace, or empty.
 	within []string
 	// log is the file with the output of all processes of this member.
@@ -113,7 +112,7 @@ func (c *cluster) add(dir string) (*node, error) {
 	}
 	n := &node{
 		log:  filepath.Join(c.dir, fmt.Sprintf("member-%d.log", id)),
-		peer: raftnode.Member{ID: id, URL: "http://" + at.peer},
+		peer: api.Member{ID: id, URL: "http://" + at.peer},
 		spec: memberSpec{
 			ID: id, Dir: filepath.Join(dir, fmt.Sprint(id)), Client: at.client, Proxy: at.proxy, Tick: c.tick,
 		},
@@ -220,7 +219,7 @@ func (c *cluster) all() []*node {
 	return slices.Clone(c.nodes)
 }
 
-func (c *cluster) members() (all []raftnode.Member) {
+func (c *cluster) members() (all []api.Member) {
 	for _, n := range c.all() {
 		all = append(all, n.peer)
 	}
@@ -244,7 +243,7 @@ type answer struct {
 	revision uint64 // 0 if the answer has none
 	code     string // the code of an error
 	// neighbour is the result of the read that was sent in the same batch.
-	neighbour *httpapi.BatchResult
+	neighbour *api.BatchResult
 	// attemptLog says which members the request was sent to.
 	attemptLog string
 }
@@ -327,8 +326,8 @@ func (c *cluster) insist(ctx context.Context, method, path, body string) error {
 	}
 }
 
-func (c *cluster) status(ctx context.Context, n *node) (raftnode.Status, error) {
-	var st raftnode.Status
+func (c *cluster) status(ctx context.Context, n *node) (api.Status, error) {
+	var st api.Status
 	a, err := c.askWithin(ctx, time.Second, n, http.MethodGet, "/status", "")
 	if err == nil {
 		err = json.Unmarshal(a.body, &st)

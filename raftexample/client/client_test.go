@@ -20,10 +20,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/ports"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/internal/must"
-	"github.com/raft/raft/raftexample/kvstore"
-	"github.com/raft/raft/raftexample/raftnode"
 )
 
 // script is a fake member. It gives prepared answers in order, and then repeats the last one.
@@ -102,7 +101,7 @@ func TestRetryKeepsIdempotencyKey(t *testing.T) {
 	first, one := serve(t, refuses(503, "unknown_outcome"), hangsUp)
 	second, two := serve(t, refuses(503, "unavailable"), says(204, "", "ETag", `"12"`))
 	c := open(nobody(t), one, two)
-	revision := must.Do(c.Put(t.Context(), "a/b", []byte("v"), kvstore.Condition{Kind: kvstore.IfRevision, Revision: 7}))
+	revision := must.Do(c.Put(t.Context(), "a/b", []byte("v"), api.Condition{Kind: api.IfRevision, Revision: 7}))
 	require.EqualValues(t, 12, revision)
 	names := map[string]bool{}
 	firstRequests, firstBodies := first.seen()
@@ -123,7 +122,7 @@ func TestRetryKeepsIdempotencyKey(t *testing.T) {
 	require.Len(t, names, 1)
 	require.NotContains(t, names, "")
 
-	must.Do(c.Put(t.Context(), "a/b", []byte("v"), kvstore.Condition{}))
+	must.Do(c.Put(t.Context(), "a/b", []byte("v"), api.Condition{}))
 	secondRequests, _ = second.seen()
 	require.Len(t, secondRequests, 3, "the member that answered last gets the next request first")
 	require.NotContains(t, names, secondRequests[2].Header.Get("Idempotency-Key"), "another request has another idempotency key")
@@ -136,7 +135,7 @@ func TestRetryNotAfterRefusal(t *testing.T) {
 	} {
 		s, endpoint := serve(t, refuses(status, code))
 		_, other := serve(t, says(204, "", "ETag", `"1"`))
-		_, err := open(endpoint, other).Put(t.Context(), "a", nil, kvstore.Condition{Kind: kvstore.IfAbsent})
+		_, err := open(endpoint, other).Put(t.Context(), "a", nil, api.Condition{Kind: api.IfAbsent})
 		refusal, ok := errors.AsType[*client.Error](err)
 		require.True(t, ok)
 		require.Equal(t, client.Error{Status: status, Code: code, Message: "no"}, *refusal)
@@ -146,9 +145,9 @@ func TestRetryNotAfterRefusal(t *testing.T) {
 
 func TestRetryOnlyWithoutEffect(t *testing.T) {
 	for name, request := range map[string]func(*client.Client) error{
-		"a removal": func(c *client.Client) error { return c.RemoveMember(t.Context(), 2, raftnode.Checked) },
+		"a removal": func(c *client.Client) error { return c.RemoveMember(t.Context(), 2, api.Checked) },
 		"a put at most once": func(c *client.Client) error {
-			_, err := c.Put(t.Context(), "a", nil, kvstore.Condition{})
+			_, err := c.Put(t.Context(), "a", nil, api.Condition{})
 			return err
 		},
 	} {
@@ -186,7 +185,7 @@ func TestGetReturnsRevision(t *testing.T) {
 	s, endpoint := serve(t, says(200, "value", "ETag", `"3"`), refuses(404, "not_found"), says(200, "value"))
 	c := open(endpoint)
 	v := must.Do(c.Get(t.Context(), "a", true))
-	require.Equal(t, kvstore.Value{Data: []byte("value"), Revision: 3}, v)
+	require.Equal(t, api.Value{Data: []byte("value"), Revision: 3}, v)
 	require.Equal(t, "consistency=stale", s.request(0).URL.RawQuery)
 	require.ErrorIs(t, must.Fail(c.Get(t.Context(), "a", false)), client.ErrNotFound)
 	require.ErrorContains(t, must.Fail(c.Get(t.Context(), "a", false)), "revision", "an answer without a revision is no answer of a member")
@@ -196,8 +195,8 @@ func TestEmptyKeyIsRefused(t *testing.T) {
 	s, endpoint := serve(t, says(200, `{"keys":[]}`))
 	c := open(endpoint)
 	_, read := c.Get(t.Context(), "", false)
-	_, written := c.Put(t.Context(), "", nil, kvstore.Condition{})
-	for _, err := range []error{read, written, c.Delete(t.Context(), "", kvstore.Condition{})} {
+	_, written := c.Put(t.Context(), "", nil, api.Condition{})
+	for _, err := range []error{read, written, c.Delete(t.Context(), "", api.Condition{})} {
 		require.EqualError(t, err, "the key is empty")
 	}
 	require.Zero(t, s.count(), "the server would answer a read with a list")
@@ -207,18 +206,18 @@ func TestListInParts(t *testing.T) {
 	s, endpoint := serve(t,
 		says(200, `{"keys":[{"key":"a%2Fb","revision":1,"value":"dg=="},{"key":"%FF","revision":2}],"next":"bmV4dA"}`),
 		says(200, `{"keys":[{"key":"z","revision":3}]}`))
-	var items []kvstore.Item
-	each := func(item kvstore.Item) error { items = append(items, item); return nil }
+	var items []api.Item
+	each := func(item api.Item) error { items = append(items, item); return nil }
 	require.NoError(t, open(endpoint).List(t.Context(), "p&", true, each))
-	require.Equal(t, []kvstore.Item{
-		{Key: []byte("a/b"), Value: kvstore.Value{Data: []byte("v"), Revision: 1}},
-		{Key: []byte("\xff"), Value: kvstore.Value{Revision: 2}},
-		{Key: []byte("z"), Value: kvstore.Value{Revision: 3}},
+	require.Equal(t, []api.Item{
+		{Key: []byte("a/b"), Value: api.Value{Data: []byte("v"), Revision: 1}},
+		{Key: []byte("\xff"), Value: api.Value{Revision: 2}},
+		{Key: []byte("z"), Value: api.Value{Revision: 3}},
 	}, items)
 	require.Equal(t, "p&", s.request(1).URL.Query().Get("prefix"))
 	require.Equal(t, "bmV4dA", s.request(1).URL.Query().Get("continue"))
 	stop := errors.New("enough")
-	require.ErrorIs(t, open(endpoint).List(t.Context(), "", false, func(kvstore.Item) error { return stop }), stop)
+	require.ErrorIs(t, open(endpoint).List(t.Context(), "", false, func(api.Item) error { return stop }), stop)
 }
 
 func TestEndpointsAreChecked(t *testing.T) {
@@ -230,11 +229,11 @@ func TestEndpointsAreChecked(t *testing.T) {
 func TestSuccessOnlyFromMember(t *testing.T) {
 	page := says(200, "<html>Please log in</html>", "Content-Type", "text/html")
 	for name, request := range map[string]func(*client.Client) error{
-		"delete": func(c *client.Client) error { return c.Delete(t.Context(), "a", kvstore.Condition{}) },
+		"delete": func(c *client.Client) error { return c.Delete(t.Context(), "a", api.Condition{}) },
 		"add": func(c *client.Client) error {
-			return c.SetMember(t.Context(), 4, "http://h:1", false, raftnode.Checked)
+			return c.SetMember(t.Context(), 4, "http://h:1", false, api.Checked)
 		},
-		"remove": func(c *client.Client) error { return c.RemoveMember(t.Context(), 4, raftnode.Checked) },
+		"remove": func(c *client.Client) error { return c.RemoveMember(t.Context(), 4, api.Checked) },
 		"lead":   func(c *client.Client) error { return c.TransferLeader(t.Context(), 4) },
 		"health": func(c *client.Client) error { return c.Health(t.Context(), c.Endpoints()[0]) },
 	} {

@@ -17,17 +17,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/client"
-	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/internal/must"
-	"github.com/raft/raft/raftexample/kvstore"
 )
 
 // sent is a request that waits for its answer.
 type sent struct {
 	line  string // method, host and path
 	body  string
-	ops   []httpapi.BatchOp // the operations of a batch
+	ops   []api.BatchOp // the operations of a batch
 	r     *http.Request
 	reply chan func() (*http.Response, error)
 }
@@ -70,7 +69,7 @@ func (g *gathering) RoundTrip(r *http.Request) (*http.Response, error) {
 		reply: make(chan func() (*http.Response, error), 1),
 	}
 	if r.URL.Path == "/batch" {
-		var batch httpapi.BatchBody
+		var batch api.BatchBody
 		if err := json.Unmarshal(body, &batch); err != nil {
 			return nil, err
 		}
@@ -139,8 +138,8 @@ func (s *sent) breakOff() {
 }
 
 // results answers a batch. f returns the result of each operation.
-func (s *sent) results(f func(op httpapi.BatchOp) httpapi.BatchResult) {
-	var answer httpapi.BatchAnswer
+func (s *sent) results(f func(op api.BatchOp) api.BatchResult) {
+	var answer api.BatchAnswer
 	for _, op := range s.ops {
 		answer.Results = append(answer.Results, f(op))
 	}
@@ -152,11 +151,11 @@ func (s *sent) results(f func(op httpapi.BatchOp) httpapi.BatchResult) {
 }
 
 // succeed returns the result of a successful operation. The value of each key is the key itself.
-func succeed(op httpapi.BatchOp) httpapi.BatchResult {
-	if op.Op == httpapi.BatchGet {
-		return httpapi.BatchResult{Status: 200, Value: []byte(op.Key), Revision: 7}
+func succeed(op api.BatchOp) api.BatchResult {
+	if op.Op == api.BatchGet {
+		return api.BatchResult{Status: 200, Value: []byte(op.Key), Revision: 7}
 	}
-	return httpapi.BatchResult{Status: 204, Revision: 7}
+	return api.BatchResult{Status: 204, Revision: 7}
 }
 
 // serve answers a request with success. The value of each key is the key itself.
@@ -204,13 +203,13 @@ func (g *gathering) get(ctx context.Context, keys ...string) {
 	}
 }
 
-func (g *gathering) put(ctx context.Context, condition kvstore.Condition, keys ...string) {
+func (g *gathering) put(ctx context.Context, condition api.Condition, keys ...string) {
 	for _, key := range keys {
 		g.putValue(ctx, condition, key, []byte("value of "+key))
 	}
 }
 
-func (g *gathering) putValue(ctx context.Context, condition kvstore.Condition, key string, value []byte) {
+func (g *gathering) putValue(ctx context.Context, condition api.Condition, key string, value []byte) {
 	g.start(key, func() error {
 		_, err := g.c.Put(ctx, key, value, condition)
 		return err
@@ -242,7 +241,7 @@ func (g *gathering) err(key string) error {
 // operations must wait.
 func (g *gathering) occupied() {
 	g.get(g.t.Context(), "r1", "r2")
-	g.put(g.t.Context(), kvstore.Condition{}, "w1", "w2")
+	g.put(g.t.Context(), api.Condition{}, "w1", "w2")
 	require.Equal(g.t, []string{"GET one/kv/r1", "GET one/kv/r2", "PUT one/kv/w1", "PUT one/kv/w2"}, g.lines())
 }
 
@@ -258,7 +257,7 @@ func TestGatherWaitingOperations(t *testing.T) {
 	gather(t, client.Config{Token: "secret", InsecureToken: true}, func(t *testing.T, g *gathering) {
 		g.occupied()
 		g.get(t.Context(), "a/b", "b", "c")
-		g.put(t.Context(), kvstore.Condition{Kind: kvstore.IfRevision, Revision: 3}, "x", "y")
+		g.put(t.Context(), api.Condition{Kind: api.IfRevision, Revision: 3}, "x", "y")
 		require.Len(t, g.underWay(), 4, "the operations wait for an answer to another request")
 
 		g.one("GET one/kv/r1").serve()
@@ -283,7 +282,7 @@ func TestGatherSendsSingleOperationAlone(t *testing.T) {
 	gather(t, client.Config{}, func(t *testing.T, g *gathering) {
 		for range 3 {
 			g.get(t.Context(), "a")
-			g.put(t.Context(), kvstore.Condition{}, "b")
+			g.put(t.Context(), api.Condition{}, "b")
 			require.Equal(t, []string{"GET one/kv/a", "PUT one/kv/b"}, g.lines())
 			g.serveAll()
 		}
@@ -297,13 +296,13 @@ func TestGatherSendsSingleOperationAlone(t *testing.T) {
 func TestGatherConditions(t *testing.T) {
 	gather(t, client.Config{}, func(t *testing.T, g *gathering) {
 		g.occupied()
-		g.put(t.Context(), kvstore.Condition{}, "any")
-		g.put(t.Context(), kvstore.Condition{Kind: kvstore.IfAbsent}, "absent")
-		g.put(t.Context(), kvstore.Condition{Kind: kvstore.IfPresent}, "present")
-		g.start("gone", func() error { return g.c.Delete(t.Context(), "gone", kvstore.Condition{Kind: kvstore.IfPresent}) })
-		g.putValue(t.Context(), kvstore.Condition{}, "empty", nil)
+		g.put(t.Context(), api.Condition{}, "any")
+		g.put(t.Context(), api.Condition{Kind: api.IfAbsent}, "absent")
+		g.put(t.Context(), api.Condition{Kind: api.IfPresent}, "present")
+		g.start("gone", func() error { return g.c.Delete(t.Context(), "gone", api.Condition{Kind: api.IfPresent}) })
+		g.putValue(t.Context(), api.Condition{}, "empty", nil)
 		g.one("PUT one/kv/w1").serve()
-		ops := map[string]httpapi.BatchOp{}
+		ops := map[string]api.BatchOp{}
 		for _, op := range g.one("POST one/batch").ops {
 			ops[op.Key] = op
 		}
@@ -311,7 +310,7 @@ func TestGatherConditions(t *testing.T) {
 		require.Nil(t, ops["any"].IfNoneMatch)
 		require.Equal(t, "*", *ops["absent"].IfNoneMatch)
 		require.Equal(t, "*", *ops["present"].IfMatch)
-		require.Equal(t, httpapi.BatchDelete, ops["gone"].Op)
+		require.Equal(t, api.BatchDelete, ops["gone"].Op)
 		require.Nil(t, ops["gone"].Value)
 		require.NotNil(t, ops["empty"].Value)
 	})
@@ -320,13 +319,13 @@ func TestGatherConditions(t *testing.T) {
 func TestGatherSendsLargeAndStaleAlone(t *testing.T) {
 	gather(t, client.Config{}, func(t *testing.T, g *gathering) {
 		g.occupied()
-		g.putValue(t.Context(), kvstore.Condition{}, "large", make([]byte, 16<<10+1))
+		g.putValue(t.Context(), api.Condition{}, "large", make([]byte, 16<<10+1))
 		g.start("stale", func() error {
 			_, err := g.c.Get(t.Context(), "stale", true)
 			return err
 		})
 		g.start("list", func() error {
-			return g.c.List(t.Context(), "", false, func(kvstore.Item) error { return nil })
+			return g.c.List(t.Context(), "", false, func(api.Item) error { return nil })
 		})
 		require.Len(t, g.underWay(), 7)
 		g.one("GET one/kv/?").answer(200, `{"keys":[]}`, "")
@@ -352,11 +351,11 @@ func TestGatherLimitsBatchSize(t *testing.T) {
 		g.occupied()
 		long := strings.Repeat("&", 4096) // JSON encodes each & with six bytes
 		for i := range 100 {
-			g.putValue(t.Context(), kvstore.Condition{}, fmt.Sprint(long, i), make([]byte, 16<<10))
+			g.putValue(t.Context(), api.Condition{}, fmt.Sprint(long, i), make([]byte, 16<<10))
 		}
 		sent := 0
 		for _, s := range g.underWay() {
-			require.Less(t, len(s.body), httpapi.MaxBatchBytes)
+			require.Less(t, len(s.body), api.MaxBatchBytes)
 			require.NotEqual(t, 1, len(s.ops))
 			sent += len(s.ops)
 		}
@@ -378,14 +377,14 @@ func TestGatherErrorsOfOperations(t *testing.T) {
 	gather(t, client.Config{Endpoints: []string{"http://one"}}, func(t *testing.T, g *gathering) {
 		g.occupied()
 		g.get(t.Context(), "there", "missing", "broken")
-		g.put(t.Context(), kvstore.Condition{}, "refused", "again")
+		g.put(t.Context(), api.Condition{}, "refused", "again")
 		g.one("GET one/kv/r1").serve()
-		g.one("POST one/batch").results(func(op httpapi.BatchOp) httpapi.BatchResult {
+		g.one("POST one/batch").results(func(op api.BatchOp) api.BatchResult {
 			switch op.Key {
 			case "missing":
-				return httpapi.BatchResult{Status: 404, Code: "not_found", Error: "no such key"}
+				return api.BatchResult{Status: 404, Code: "not_found", Error: "no such key"}
 			case "broken":
-				return httpapi.BatchResult{Status: 200}
+				return api.BatchResult{Status: 200}
 			}
 			return succeed(op)
 		})
@@ -395,12 +394,12 @@ func TestGatherErrorsOfOperations(t *testing.T) {
 
 		g.one("PUT one/kv/w1").serve()
 		var name string
-		g.one("POST one/batch").results(func(op httpapi.BatchOp) httpapi.BatchResult {
+		g.one("POST one/batch").results(func(op api.BatchOp) api.BatchResult {
 			if op.Key == "refused" {
-				return httpapi.BatchResult{Status: 412, Code: "condition_failed", Error: "no", Revision: 5}
+				return api.BatchResult{Status: 412, Code: "condition_failed", Error: "no", Revision: 5}
 			}
 			name = *op.IdempotencyKey
-			return httpapi.BatchResult{Status: 503, Code: "unknown_outcome", Error: "no"}
+			return api.BatchResult{Status: 503, Code: "unknown_outcome", Error: "no"}
 		})
 		refusal, ok := errors.AsType[*client.Error](g.err("refused"))
 		require.True(t, ok)
@@ -435,7 +434,7 @@ func TestGatherErrorOfBatch(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			gather(t, client.Config{Endpoints: []string{"http://one", "http://two"}, AttemptTimeout: 6 * time.Second}, func(t *testing.T, g *gathering) {
 				g.occupied()
-				g.put(t.Context(), kvstore.Condition{}, "a", "b")
+				g.put(t.Context(), api.Condition{}, "a", "b")
 				g.one("PUT one/kv/w1").serve()
 				g.one("PUT one/kv/w2").serve()
 				batch := g.one("POST one/batch")
@@ -463,7 +462,7 @@ func TestGatherFallsBackWithoutBatches(t *testing.T) {
 		gather(t, client.Config{}, func(t *testing.T, g *gathering) {
 			g.occupied()
 			g.get(t.Context(), "a", "b")
-			g.put(t.Context(), kvstore.Condition{}, "x", "y", "z")
+			g.put(t.Context(), api.Condition{}, "x", "y", "z")
 			g.one("GET one/kv/r1").serve()
 			g.one("POST one/batch").refuse(status, code)
 			require.NotEmpty(t, g.one("GET one/kv/a"))
@@ -507,8 +506,8 @@ func TestGatherBatchOutlivesCallers(t *testing.T) {
 		g.occupied()
 		brief := g.within(time.Second)
 		longer := g.within(2 * time.Second)
-		g.put(brief, kvstore.Condition{}, "brief")
-		g.put(longer, kvstore.Condition{}, "longer")
+		g.put(brief, api.Condition{}, "brief")
+		g.put(longer, api.Condition{}, "longer")
 		g.one("PUT one/kv/w1").serve()
 		require.NotEmpty(t, g.one("POST one/batch"))
 		time.Sleep(time.Second)
@@ -573,9 +572,9 @@ func TestGatherRepeatsReadsWithoutRoom(t *testing.T) {
 		require.Equal(t, []string{"get a", "get b", "get c", "get d"}, keysOf(batch))
 		time.Sleep(time.Second)
 		require.True(t, g.ended("c"))
-		batch.results(func(op httpapi.BatchOp) httpapi.BatchResult {
+		batch.results(func(op api.BatchOp) api.BatchResult {
 			if op.Key != "a" {
-				return httpapi.BatchResult{Status: 503, Code: "unavailable", Error: "again"}
+				return api.BatchResult{Status: 503, Code: "unavailable", Error: "again"}
 			}
 			return succeed(op)
 		})
@@ -589,11 +588,11 @@ func TestGatherAtMostOnce(t *testing.T) {
 	cfg := client.Config{Endpoints: []string{"http://one", "http://two"}, AtMostOnce: true}
 	gather(t, cfg, func(t *testing.T, g *gathering) {
 		g.occupied()
-		g.put(t.Context(), kvstore.Condition{}, "a", "b")
+		g.put(t.Context(), api.Condition{}, "a", "b")
 		g.one("PUT one/kv/w1").serve()
 		sent := g.one("POST one/batch")
 		require.Nil(t, sent.ops[0].IdempotencyKey)
-		g.put(t.Context(), kvstore.Condition{}, "c")
+		g.put(t.Context(), api.Condition{}, "c")
 		sent.breakOff()
 		for _, key := range []string{"a", "b"} {
 			require.Error(t, g.err(key), "the write may have taken effect, so it is not repeated")

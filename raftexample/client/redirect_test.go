@@ -9,9 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/internal/must"
-	"github.com/raft/raft/raftexample/kvstore"
 )
 
 // redirects starts a proxy that redirects every request to the same path at another server.
@@ -30,8 +30,8 @@ func TestRedirectNeverTurnsAWriteIntoARead(t *testing.T) {
 				member, behind := serve(t, says(http.StatusNoContent, "", "ETag", `"7"`))
 				endpoint := redirects(t, status, behind, httptest.NewServer).URL
 				c := must.Do(client.New(client.Config{Endpoints: []string{endpoint}, Gather: gather}))
-				_, putErr := c.Put(t.Context(), "k", []byte("v"), kvstore.Condition{})
-				deleteErr := c.Delete(t.Context(), "k", kvstore.Condition{})
+				_, putErr := c.Put(t.Context(), "k", []byte("v"), api.Condition{})
+				deleteErr := c.Delete(t.Context(), "k", api.Condition{})
 				leadErr := c.TransferLeader(t.Context(), 2)
 				if status >= http.StatusTemporaryRedirect { // these redirects keep the method and the body
 					require.NoError(t, putErr)
@@ -70,7 +70,7 @@ func TestRedirectElsewhereGetsNoToken(t *testing.T) {
 			proxy, before := redirects(t, http.StatusTemporaryRedirect, tt.to, tt.from), member.count()
 			c := must.Do(client.New(client.Config{Endpoints: []string{proxy.URL}, Token: tt.token, HTTP: proxy.Client()}))
 			_, getErr := c.Get(t.Context(), "k", false)
-			_, putErr := c.Put(t.Context(), "k", []byte("v"), kvstore.Condition{})
+			_, putErr := c.Put(t.Context(), "k", []byte("v"), api.Condition{})
 			if tt.follows {
 				require.NoError(t, getErr)
 				require.NoError(t, putErr)
@@ -94,7 +94,7 @@ func TestRedirectWithinOriginKeepsToken(t *testing.T) {
 		w.Header().Set("ETag", `"7"`)
 	}))
 	defer server.Close()
-	must.Do(open(server.URL).Put(t.Context(), "k", []byte("v"), kvstore.Condition{}))
+	must.Do(open(server.URL).Put(t.Context(), "k", []byte("v"), api.Condition{}))
 	require.Equal(t, []string{"PUT /kv/k Bearer secret", "PUT /store/kv/k Bearer secret"}, seen)
 }
 

@@ -18,10 +18,6 @@ import (
 
 // Limits of batches.
 const (
-	// MaxBatchOps is the largest number of operations in a batch.
-	MaxBatchOps = api.MaxBatchOps
-	// MaxBatchBytes is the largest size of a batch's body.
-	MaxBatchBytes = api.MaxBatchBytes
 	// maxBatchValues limits the total size of the values in the answer to a batch. It is at least
 	// MaxValueBytes, so that one value always fits.
 	maxBatchValues = MaxValueBytes
@@ -30,38 +26,23 @@ const (
 	// smaller value may still fit.
 	maxBatchFound = 2 * maxBatchValues
 	// maxBatched limits the number of operations in all batches in progress.
-	maxBatched = 4 * MaxBatchOps
+	maxBatched = 4 * api.MaxBatchOps
 	// resultBytes is the approximate size of a result without its value.
 	resultBytes = 256
 )
 
-// The types of batches and their answers: see package api.
-type (
-	BatchBody   = api.BatchBody
-	BatchOp     = api.BatchOp
-	BatchAnswer = api.BatchAnswer
-	BatchResult = api.BatchResult
-)
-
-// Names of operations.
-const (
-	BatchPut    = api.BatchPut
-	BatchGet    = api.BatchGet
-	BatchDelete = api.BatchDelete
-)
-
-func decodeBatch(body []byte) ([]BatchOp, error) {
+func decodeBatch(body []byte) ([]api.BatchOp, error) {
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	if err := expect(d, json.Delim('{'), "ops", json.Delim('[')); err != nil {
 		return nil, err
 	}
-	var ops []BatchOp
+	var ops []api.BatchOp
 	end := int64(len(bytes.TrimRight(body, " \t\r\n"))) // since Go 1.27, More is true at the end of a cut body
 	// Decode the operations one by one, and stop at the limit, so that further ones take no memory.
 	for d.More() && d.InputOffset() < end {
-		if len(ops) == MaxBatchOps {
-			return nil, errorf(http.StatusBadRequest, "the batch has more than %d operations", MaxBatchOps)
+		if len(ops) == api.MaxBatchOps {
+			return nil, errorf(http.StatusBadRequest, "the batch has more than %d operations", api.MaxBatchOps)
 		}
 		op, err := decodeOp(d, body)
 		if err != nil {
@@ -103,7 +84,7 @@ func syntaxOffset(text []byte) (offset int, invalid bool) {
 	return int(syntax.Offset), true
 }
 
-func decodeOp(d *json.Decoder, body []byte) (op BatchOp, err error) {
+func decodeOp(d *json.Decoder, body []byte) (op api.BatchOp, err error) {
 	begin := d.InputOffset()
 	if err := d.Decode(&op); err != nil {
 		return op, err
@@ -179,24 +160,24 @@ func expect(d *json.Decoder, want ...json.Token) error {
 
 // checkOp refuses an unknown operation, a put without a value, and fields that would have no
 // effect.
-func checkOp(op *BatchOp) error {
+func checkOp(op *api.BatchOp) error {
 	switch op.Op {
-	case BatchPut:
+	case api.BatchPut:
 		if op.Value == nil {
 			return errors.New(`a put operation needs a value field, which may be ""`)
 		}
-	case BatchGet:
+	case api.BatchGet:
 		if op.IfMatch != nil || op.IfNoneMatch != nil || op.IdempotencyKey != nil {
 			return errors.New("a get operation accepts no condition (if_match, if_none_match) and no idempotency_key")
 		}
-	case BatchDelete:
+	case api.BatchDelete:
 	default:
 		return errors.New("unknown op " + strconv.Quote(op.Op) + ": it must be put, get or delete")
 	}
-	if op.Op != BatchPut && op.Value != nil {
+	if op.Op != api.BatchPut && op.Value != nil {
 		return errors.New("only a put operation may have a value field")
 	}
-	if op.Op != BatchGet && op.Consistency != nil {
+	if op.Op != api.BatchGet && op.Consistency != nil {
 		return errors.New("only a get operation may have a consistency field")
 	}
 	return nil
@@ -205,7 +186,7 @@ func checkOp(op *BatchOp) error {
 // keyOfOp returns the key of an operation. The encoded key must be ASCII, as in a URL. Other keys
 // are refused, because the JSON decoder replaces invalid UTF-8 by another character, and the
 // operation would then use the wrong key.
-func keyOfOp(op *BatchOp) (string, error) {
+func keyOfOp(op *api.BatchOp) (string, error) {
 	if !isASCII(op.Key) {
 		return "", errorf(http.StatusBadRequest, "malformed key: non-ASCII characters must be percent-encoded")
 	}
@@ -235,11 +216,11 @@ func optionalField(name string, field *string) (string, error) {
 	return *field, nil
 }
 
-func conditionOfOp(op *BatchOp) (kvstore.Condition, error) {
+func conditionOfOp(op *api.BatchOp) (api.Condition, error) {
 	match, matchErr := optionalField("if_match", op.IfMatch)
 	noneMatch, noneMatchErr := optionalField("if_none_match", op.IfNoneMatch)
 	if err := cmp.Or(matchErr, noneMatchErr); err != nil {
-		return kvstore.Condition{}, err
+		return api.Condition{}, err
 	}
 	return conditionOf(match, noneMatch, func(match string) (uint64, error) {
 		revision, err := strconv.ParseUint(match, 10, 64)
@@ -250,7 +231,7 @@ func conditionOfOp(op *BatchOp) (kvstore.Condition, error) {
 	})
 }
 
-func commandOfOp(op *BatchOp) (kvstore.Command, error) {
+func commandOfOp(op *api.BatchOp) (kvstore.Command, error) {
 	key, keyErr := keyOfOp(op)
 	condition, conditionErr := conditionOfOp(op)
 	idempotency, idempotencyErr := optionalField("idempotency_key", op.IdempotencyKey)
@@ -258,7 +239,7 @@ func commandOfOp(op *BatchOp) (kvstore.Command, error) {
 		return kvstore.Command{}, err
 	}
 	verb := kvstore.OpDelete
-	if op.Op == BatchPut {
+	if op.Op == api.BatchPut {
 		verb = kvstore.OpPut
 	}
 	cmd, err := newCommand(verb, key, condition, idempotency)

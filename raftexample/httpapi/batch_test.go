@@ -20,33 +20,34 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/kvstore"
 	"github.com/raft/raft/raftexample/raftnode"
 )
 
-func postBatch(t *testing.T, h http.Handler, ops ...string) []httpapi.BatchResult {
+func postBatch(t *testing.T, h http.Handler, ops ...string) []api.BatchResult {
 	t.Helper()
 	w := request(t, h, "POST", "/batch", `{"ops":[`+strings.Join(ops, ",")+`]}`)
 	require.Equal(t, 200, w.Code, "%s", w.Body)
 	require.Equal(t, "application/json", w.Header().Get("Content-Type"))
-	var answer httpapi.BatchAnswer
+	var answer api.BatchAnswer
 	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &answer))
 	require.Len(t, answer.Results, len(ops))
 	return answer.Results
 }
 
 // resultOf turns the answer to a single request into the result of a batch operation.
-func resultOf(t *testing.T, w *httptest.ResponseRecorder) httpapi.BatchResult {
+func resultOf(t *testing.T, w *httptest.ResponseRecorder) api.BatchResult {
 	t.Helper()
-	out := httpapi.BatchResult{Status: w.Code, Replayed: w.Header().Get("Idempotency-Replayed") != ""}
+	out := api.BatchResult{Status: w.Code, Replayed: w.Header().Get("Idempotency-Replayed") != ""}
 	if tag := w.Header().Get("ETag"); tag != "" {
 		out.Revision = must.Do(strconv.ParseUint(strings.Trim(tag, `"`), 10, 64))
 	}
 	switch {
 	case w.Code >= 400:
-		var body httpapi.ErrorBody
+		var body api.ErrorBody
 		require.NoError(t, json.Unmarshal(w.Body.Bytes(), &body))
 		out.Code, out.Error = body.Code, body.Error
 	case w.Code == 200:
@@ -117,7 +118,7 @@ func TestBatchOperationEqualsRequest(t *testing.T) {
 		alone := resultOf(t, request(t, h, tw.method, tw.target, tw.body, tw.headers...))
 		require.Equal(t, tw.status, alone.Status, "%.100s", tw.op)
 		results := postBatch(t, httpapi.New(got, httpapi.Options{}), tw.op)
-		require.Equal(t, []httpapi.BatchResult{alone}, results, "%.100s", tw.op)
+		require.Equal(t, []api.BatchResult{alone}, results, "%.100s", tw.op)
 		require.Empty(t, cmp.Diff(want.commands, got.commands, cmpopts.EquateEmpty()), "%.100s", tw.op)
 		require.Equal(t, want.data, got.data, "%.100s", tw.op)
 		require.Equal(t, want.reads, got.reads, "%.100s", tw.op)
@@ -132,7 +133,7 @@ func TestBatchOperationEqualsRequest(t *testing.T) {
 			store.err, store.result.Repeated = err, true
 			h := httpapi.New(store, httpapi.Options{})
 			alone := resultOf(t, request(t, h, tw.method, tw.target, tw.body, tw.headers...))
-			require.Equal(t, []httpapi.BatchResult{alone}, postBatch(t, h, tw.op), "%.100s: %v", tw.op, err)
+			require.Equal(t, []api.BatchResult{alone}, postBatch(t, h, tw.op), "%.100s: %v", tw.op, err)
 		}
 	}
 }
@@ -171,7 +172,7 @@ func TestBatchUselessFieldsAreRefused(t *testing.T) {
 		store := stocked()
 		result := postBatch(t, httpapi.New(store, httpapi.Options{}), op)[0]
 		require.Equal(t, 400, result.Status, op)
-		require.Equal(t, httpapi.CodeInvalid, result.Code, op)
+		require.Equal(t, api.CodeInvalid, result.Code, op)
 		require.Contains(t, result.Error, says, op)
 		require.Empty(t, store.commands, op)
 	}
@@ -179,7 +180,7 @@ func TestBatchUselessFieldsAreRefused(t *testing.T) {
 
 func TestBatchMalformed(t *testing.T) {
 	const put = `{"op":"put","key":"a","value":""}`
-	many := strings.Repeat(put+",", httpapi.MaxBatchOps)
+	many := strings.Repeat(put+",", api.MaxBatchOps)
 	for _, tt := range []struct{ name, body, says string }{
 		{"an empty body", "", "invalid batch request: unexpected end of JSON"},
 		{"no JSON", "put a", "invalid batch request"},
@@ -243,22 +244,22 @@ func TestBatchReadsShareBarrier(t *testing.T) {
 	store.barrierErr = raftnode.ErrNotServed
 	results := postBatch(t, h, `{"op":"get","key":"known"}`, `{"op":"get","key":"known","consistency":"stale"}`)
 	require.Equal(t, 503, results[0].Status)
-	require.Equal(t, httpapi.CodeUnavailable, results[0].Code)
+	require.Equal(t, api.CodeUnavailable, results[0].Code)
 	require.Equal(t, 200, results[1].Status, "a stale read does not need the barrier")
 }
 
 // All writes of a batch run at the same time. So a batch waits no longer than a single request.
 func TestBatchWritesRunTogether(t *testing.T) {
 	store := newBlockingStore()
-	store.entered, store.left = make(chan struct{}, httpapi.MaxBatchOps), make(chan error, httpapi.MaxBatchOps)
+	store.entered, store.left = make(chan struct{}, api.MaxBatchOps), make(chan error, api.MaxBatchOps)
 	h := httpapi.New(store, httpapi.Options{Timeout: time.Second})
 	var ops []string
-	for i := range httpapi.MaxBatchOps {
+	for i := range api.MaxBatchOps {
 		ops = append(ops, fmt.Sprintf(`{"op":"put","key":"%d","value":""}`, i))
 	}
 	for _, result := range postBatch(t, h, ops...) {
 		require.Equal(t, 503, result.Status)
-		require.Equal(t, httpapi.CodeUnknownOutcome, result.Code)
+		require.Equal(t, api.CodeUnknownOutcome, result.Code)
 	}
 	require.Len(t, store.entered, len(ops))
 }
@@ -321,7 +322,7 @@ func TestBatchSizeLimit(t *testing.T) {
 	require.Equal(t, value, store.data["a"])
 
 	body := fmt.Sprintf(`{"ops":[%s,%s]}`, op, op)
-	require.Greater(t, len(body), httpapi.MaxBatchBytes)
+	require.Greater(t, len(body), api.MaxBatchBytes)
 	w := request(t, h, "POST", "/batch", body)
 	require.Equal(t, 413, w.Code)
 	require.Contains(t, errorIn(t, w.Body.String()), "more than 2097152 bytes")
@@ -347,7 +348,7 @@ func TestBatchReadSizeLimit(t *testing.T) {
 				continue
 			}
 			require.Equal(t, 503, result.Status, "%v", tt.keys)
-			require.Equal(t, httpapi.CodeUnavailable, result.Code)
+			require.Equal(t, api.CodeUnavailable, result.Code)
 			require.Contains(t, result.Error, "again")
 			require.Empty(t, result.Value)
 		}
@@ -370,7 +371,7 @@ func TestBatchLookupSizeLimit(t *testing.T) {
 	require.Equal(t, 200, results[5].Status, "a stale read is not limited by the others")
 	for _, result := range results[:5] {
 		require.Equal(t, 503, result.Status)
-		require.Equal(t, httpapi.CodeUnavailable, result.Code)
+		require.Equal(t, api.CodeUnavailable, result.Code)
 	}
 }
 
@@ -380,7 +381,7 @@ func TestBatchAnswersShareMemoryLimit(t *testing.T) {
 	take := stuckAnswer(t, h, "POST", "/batch", `{"ops":[{"op":"get","key":"half"}]}`)
 	results := postBatch(t, h, append(gets("half", "none"), `{"op":"put","key":"a","value":"dg=="}`)...)
 	require.Equal(t, 503, results[0].Status)
-	require.Equal(t, httpapi.CodeUnavailable, results[0].Code)
+	require.Equal(t, api.CodeUnavailable, results[0].Code)
 	require.Equal(t, 1, store.copied, "the second value takes no memory")
 	require.Equal(t, 404, results[1].Status, "a refused operation does not stop later ones")
 	require.Equal(t, 204, results[2].Status, "small operations need no share")
@@ -393,7 +394,7 @@ func TestBatchAnswersShareMemoryLimit(t *testing.T) {
 func TestBatchWithoutMemoryHasNoEffect(t *testing.T) {
 	store := newFakeStore()
 	h := httpapi.New(store, httpapi.Options{MaxBodyBytes: httpapi.MaxValueBytes})
-	full := `{"ops":[` + strings.Join(gets(make([]string, httpapi.MaxBatchOps)...), ",") + `]}`
+	full := `{"ops":[` + strings.Join(gets(make([]string, api.MaxBatchOps)...), ",") + `]}`
 	var takes []func() *httptest.ResponseRecorder
 	for range 4 {
 		takes = append(takes, stuckAnswer(t, h, "POST", "/batch", full))
@@ -401,13 +402,13 @@ func TestBatchWithoutMemoryHasNoEffect(t *testing.T) {
 	body := strings.ReplaceAll(full, `{"op":"get","key":""}`, `{"op":"put","key":"a","value":""}`)
 	w := request(t, h, "POST", "/batch", body)
 	require.Equal(t, 503, w.Code)
-	require.Contains(t, w.Body.String(), httpapi.CodeUnavailable)
+	require.Contains(t, w.Body.String(), api.CodeUnavailable)
 	require.Empty(t, store.commands)
 	for _, take := range takes {
 		require.Equal(t, 200, take().Code)
 	}
 	require.Equal(t, 200, request(t, h, "POST", "/batch", body).Code)
-	require.Len(t, store.commands, httpapi.MaxBatchOps)
+	require.Len(t, store.commands, api.MaxBatchOps)
 }
 
 // heapInUse returns the size of all reachable memory.
@@ -454,7 +455,7 @@ func TestBatchFreesBody(t *testing.T) {
 }
 
 func TestBatchErrorIsShort(t *testing.T) {
-	long := strings.Repeat("\x7f", httpapi.MaxBatchBytes-100)
+	long := strings.Repeat("\x7f", api.MaxBatchBytes-100)
 	for _, body := range []string{
 		`{"ops":[{"op":"delete","key":"a","if_match":"` + long + `"}]}`,
 		`{"ops":[{"op":"delete","key":"a","` + long + `":""}]}`,
@@ -473,10 +474,10 @@ func TestBatchErrorIsShort(t *testing.T) {
 func TestBatchOperationsAreLimited(t *testing.T) {
 	const most = 4
 	store := newBlockingStore()
-	store.entered = make(chan struct{}, (most+1)*httpapi.MaxBatchOps)
-	store.left = make(chan error, (most+1)*httpapi.MaxBatchOps)
+	store.entered = make(chan struct{}, (most+1)*api.MaxBatchOps)
+	store.left = make(chan error, (most+1)*api.MaxBatchOps)
 	h := httpapi.New(store, httpapi.Options{Timeout: time.Minute})
-	full := `{"ops":[` + strings.TrimSuffix(strings.Repeat(`{"op":"delete","key":"a"},`, httpapi.MaxBatchOps), ",") + `]}`
+	full := `{"ops":[` + strings.TrimSuffix(strings.Repeat(`{"op":"delete","key":"a"},`, api.MaxBatchOps), ",") + `]}`
 	ctx, cancel := context.WithCancel(t.Context())
 	served := make(chan int)
 	for range most {
@@ -486,12 +487,12 @@ func TestBatchOperationsAreLimited(t *testing.T) {
 			served <- w.Code
 		}()
 	}
-	for range most * httpapi.MaxBatchOps {
+	for range most * api.MaxBatchOps {
 		receive(t, store.entered, "all operations must reach the store")
 	}
 	w := request(t, h, "POST", "/batch", `{"ops":[{"op":"delete","key":"a"}]}`)
 	require.Equal(t, 503, w.Code)
-	require.Contains(t, w.Body.String(), httpapi.CodeUnavailable)
+	require.Contains(t, w.Body.String(), api.CodeUnavailable)
 	require.NotEmpty(t, w.Header().Get("Retry-After"))
 	cancel()
 	for range most {
@@ -515,8 +516,8 @@ func TestBatchDuringShutdown(t *testing.T) {
 	r := httptest.NewRequestWithContext(ctx, "POST", "/batch", strings.NewReader(`{"ops":[{"op":"delete","key":"a"}]}`))
 	w := httptest.NewRecorder()
 	httpapi.New(store, httpapi.Options{}).ServeHTTP(w, r)
-	var answer httpapi.BatchAnswer
+	var answer api.BatchAnswer
 	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &answer))
 	require.Contains(t, answer.Results[0].Error, raftnode.ErrShuttingDown.Error())
-	require.Equal(t, httpapi.CodeUnknownOutcome, answer.Results[0].Code)
+	require.Equal(t, api.CodeUnknownOutcome, answer.Results[0].Code)
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/textfile"
 )
 
@@ -21,7 +22,7 @@ func (h *Handler) postBatch(ctx context.Context, w http.ResponseWriter, r *http.
 		return err
 	}
 	b.ops = nil // the values must not stay in memory while a client reads its answer slowly
-	h.writeJSON(w, http.StatusOK, BatchAnswer{Results: b.results})
+	h.writeJSON(w, http.StatusOK, api.BatchAnswer{Results: b.results})
 	return nil
 }
 
@@ -30,8 +31,8 @@ type batch struct {
 	w       http.ResponseWriter
 	r       *http.Request
 	start   time.Time
-	ops     []BatchOp
-	results []BatchResult
+	ops     []api.BatchOp
+	results []api.BatchResult
 	// size is the total size of the values in the results.
 	size int
 	// The total size of all values looked up, including those that did not fit into the answer.
@@ -42,14 +43,14 @@ type batch struct {
 
 // run decodes and executes a batch. If it returns an error, no operation has taken effect.
 func (b *batch) run(ctx context.Context) error {
-	body, release, err := b.h.readBody(b.w, b.r, MaxBatchBytes)
+	body, release, err := b.h.readBody(b.w, b.r, api.MaxBatchBytes)
 	if err != nil {
 		return err
 	}
 	defer release()
 	// The body is not decoded yet. Each operation begins with a brace, so the number of braces is
 	// an upper bound for the number of operations.
-	count := int64(min(bytes.Count(body, []byte("{")), MaxBatchOps))
+	count := int64(min(bytes.Count(body, []byte("{")), api.MaxBatchOps))
 	if !b.h.batched.TryAcquire(count) {
 		return errorf(http.StatusServiceUnavailable, "the limit of %d concurrent batch operations is reached: try again later", maxBatched)
 	}
@@ -65,10 +66,10 @@ func (b *batch) run(ctx context.Context) error {
 		return err
 	}
 	defer end()
-	b.start, b.results = time.Now(), make([]BatchResult, len(b.ops))
+	b.start, b.results = time.Now(), make([]api.BatchResult, len(b.ops))
 	var writes sync.WaitGroup
 	for i := range b.ops {
-		if b.ops[i].Op != BatchGet {
+		if b.ops[i].Op != api.BatchGet {
 			writes.Go(func() { b.write(ctx, i) })
 		}
 	}
@@ -99,7 +100,7 @@ func (b *batch) decode(body []byte) error {
 
 func (b *batch) refuse(i int, err error) {
 	status, body := b.h.refusal(b.r, err)
-	b.results[i] = BatchResult{Status: status, Code: body.Code, Error: body.Error}
+	b.results[i] = api.BatchResult{Status: status, Code: body.Code, Error: body.Error}
 }
 
 // done reports the result of an operation to Options.Batched.
@@ -131,7 +132,7 @@ var errBatchFull = errorf(http.StatusServiceUnavailable,
 func (b *batch) read(ctx context.Context) {
 	var stale, fresh []get
 	for i := range b.ops {
-		if b.ops[i].Op != BatchGet {
+		if b.ops[i].Op != api.BatchGet {
 			continue
 		}
 		g, err := getOfOp(&b.ops[i], i)
@@ -168,7 +169,7 @@ type get struct {
 	stale bool
 }
 
-func getOfOp(op *BatchOp, at int) (get, error) {
+func getOfOp(op *api.BatchOp, at int) (get, error) {
 	key, err := keyOfOp(op)
 	if err != nil || op.Consistency == nil {
 		return get{at, key, false}, err
@@ -193,7 +194,7 @@ func (b *batch) get(ctx context.Context, g get) {
 		value.Data = []byte{} // nil would mean that there is no value
 	}
 	b.size += len(value.Data)
-	b.results[g.at] = BatchResult{Status: http.StatusOK, Value: value.Data, Revision: value.Revision}
+	b.results[g.at] = api.BatchResult{Status: http.StatusOK, Value: value.Data, Revision: value.Revision}
 }
 
 // admit reserves memory for a value and for its base64 text in the answer.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/raft/raft/raftexample/kvstore"
+	"github.com/raft/raft/raftexample/api"
 )
 
 const (
@@ -37,32 +37,32 @@ func singleHeader(h http.Header, name string) (string, error) {
 
 // headerCondition returns the condition in a write's headers. If-Match may be one tag or "*".
 // If-None-Match may only be "*".
-func headerCondition(h http.Header) (kvstore.Condition, error) {
+func headerCondition(h http.Header) (api.Condition, error) {
 	match, matchErr := singleHeader(h, "If-Match")
 	noneMatch, noneMatchErr := singleHeader(h, "If-None-Match")
 	if err := cmp.Or(matchErr, noneMatchErr); err != nil {
-		return kvstore.Condition{}, err
+		return api.Condition{}, err
 	}
 	return conditionOf(match, noneMatch, taggedRevision)
 }
 
 // conditionOf turns the values of If-Match and If-None-Match into a condition. A value is "" if the
 // client has not given it. An If-Match other than "*" is parsed by the given function.
-func conditionOf(match, noneMatch string, revision func(match string) (uint64, error)) (kvstore.Condition, error) {
+func conditionOf(match, noneMatch string, revision func(match string) (uint64, error)) (api.Condition, error) {
 	switch {
 	case match != "" && noneMatch != "":
-		return kvstore.Condition{}, errorf(http.StatusBadRequest, "If-Match and If-None-Match: give only one of them")
+		return api.Condition{}, errorf(http.StatusBadRequest, "If-Match and If-None-Match: give only one of them")
 	case match == "*":
-		return kvstore.Condition{Kind: kvstore.IfPresent}, nil
+		return api.Condition{Kind: api.IfPresent}, nil
 	case match != "":
 		revision, err := revision(match)
-		return kvstore.Condition{Kind: kvstore.IfRevision, Revision: revision}, err
+		return api.Condition{Kind: api.IfRevision, Revision: revision}, err
 	case noneMatch == "*":
-		return kvstore.Condition{Kind: kvstore.IfAbsent}, nil
+		return api.Condition{Kind: api.IfAbsent}, nil
 	case noneMatch != "":
-		return kvstore.Condition{}, errorf(http.StatusBadRequest, "If-None-Match of a write must be *")
+		return api.Condition{}, errorf(http.StatusBadRequest, "If-None-Match of a write must be *")
 	}
-	return kvstore.Condition{}, nil
+	return api.Condition{}, nil
 }
 
 func taggedRevision(tag string) (uint64, error) {

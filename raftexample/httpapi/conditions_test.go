@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/kvstore"
 )
@@ -14,12 +15,12 @@ func TestConditionsReachStore(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		headers []string
-		want    kvstore.Condition
+		want    api.Condition
 	}{
-		{"none", nil, kvstore.Condition{}},
-		{"a revision", []string{"If-Match", `"12"`}, kvstore.Condition{Kind: kvstore.IfRevision, Revision: 12}},
-		{"any revision", []string{"If-Match", "*"}, kvstore.Condition{Kind: kvstore.IfPresent}},
-		{"no such key", []string{"If-None-Match", "*"}, kvstore.Condition{Kind: kvstore.IfAbsent}},
+		{"none", nil, api.Condition{}},
+		{"a revision", []string{"If-Match", `"12"`}, api.Condition{Kind: api.IfRevision, Revision: 12}},
+		{"any revision", []string{"If-Match", "*"}, api.Condition{Kind: api.IfPresent}},
+		{"no such key", []string{"If-None-Match", "*"}, api.Condition{Kind: api.IfAbsent}},
 	} {
 		for _, method := range []string{"PUT", "DELETE"} {
 			store := newFakeStore()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/kvstore"
 )
 
@@ -64,7 +65,7 @@ type oneValue struct {
 }
 
 func (s oneValue) ListStale(kvstore.ListRequest) (kvstore.List, error) {
-	return kvstore.List{Items: []kvstore.Item{{Key: []byte("a"), Value: kvstore.Value{Data: s.read()}}}}, nil
+	return kvstore.List{Items: []api.Item{{Key: []byte("a"), Value: api.Value{Data: s.read()}}}}, nil
 }
 
 // If a list request is refused for lack of memory, the handler must free the values that it has

@@ -21,6 +21,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/raftnode"
@@ -322,7 +323,7 @@ func TestHealthIsServedWhileStoreBlocks(t *testing.T) {
 		for range limit {
 			status, body := answer(t, dial(t, addr, write))
 			require.Equal(t, 503, status, "too many requests wait already")
-			require.Contains(t, body, httpapi.CodeUnavailable)
+			require.Contains(t, body, api.CodeUnavailable)
 		}
 		for _, path := range []string{"/healthz", "/metrics", "/status"} {
 			status, _ := answer(t, dial(t, addr, message("GET "+path, "")))

@@ -42,38 +42,38 @@ var storeErrors = []struct {
 	status int
 	code   string
 }{
-	{raftnode.ErrInvalid, http.StatusBadRequest, CodeInvalid},
-	{raftnode.ErrConflict, http.StatusConflict, CodeConflict},
-	{raft.ErrConfChangeRefused, http.StatusConflict, CodeConflict},
-	{kvstore.ErrCondition, http.StatusPreconditionFailed, CodeCondition},
-	{kvstore.ErrIdempotencyReuse, http.StatusUnprocessableEntity, CodeReused},
-	{ErrNoSpace, http.StatusInsufficientStorage, CodeNoSpace},
+	{raftnode.ErrInvalid, http.StatusBadRequest, api.CodeInvalid},
+	{raftnode.ErrConflict, http.StatusConflict, api.CodeConflict},
+	{raft.ErrConfChangeRefused, http.StatusConflict, api.CodeConflict},
+	{kvstore.ErrCondition, http.StatusPreconditionFailed, api.CodeCondition},
+	{kvstore.ErrIdempotencyReuse, http.StatusUnprocessableEntity, api.CodeReused},
+	{ErrNoSpace, http.StatusInsufficientStorage, api.CodeNoSpace},
 	// After these errors, the same request may succeed later, or on another member.
-	{raft.ErrNotLeader, http.StatusServiceUnavailable, CodeNotLeader},
-	{raftnode.ErrUnknownOutcome, http.StatusServiceUnavailable, CodeUnknownOutcome},
-	{raftnode.ErrNotServed, http.StatusServiceUnavailable, CodeUnavailable},
-	{context.DeadlineExceeded, http.StatusServiceUnavailable, CodeUnknownOutcome},
-	{context.Canceled, http.StatusServiceUnavailable, CodeUnknownOutcome},
-	{raftnode.ErrShuttingDown, http.StatusServiceUnavailable, CodeUnavailable},
-	{raftnode.ErrRemoved, http.StatusServiceUnavailable, CodeUnavailable},
-	{raft.ErrProposalDropped, http.StatusServiceUnavailable, CodeUnavailable},
-	{raft.ErrReadDropped, http.StatusServiceUnavailable, CodeUnavailable},
-	{raft.ErrTransferFailed, http.StatusServiceUnavailable, CodeUnavailable},
-	{raft.ErrStopped, http.StatusServiceUnavailable, CodeUnavailable},
+	{raft.ErrNotLeader, http.StatusServiceUnavailable, api.CodeNotLeader},
+	{raftnode.ErrUnknownOutcome, http.StatusServiceUnavailable, api.CodeUnknownOutcome},
+	{raftnode.ErrNotServed, http.StatusServiceUnavailable, api.CodeUnavailable},
+	{context.DeadlineExceeded, http.StatusServiceUnavailable, api.CodeUnknownOutcome},
+	{context.Canceled, http.StatusServiceUnavailable, api.CodeUnknownOutcome},
+	{raftnode.ErrShuttingDown, http.StatusServiceUnavailable, api.CodeUnavailable},
+	{raftnode.ErrRemoved, http.StatusServiceUnavailable, api.CodeUnavailable},
+	{raft.ErrProposalDropped, http.StatusServiceUnavailable, api.CodeUnavailable},
+	{raft.ErrReadDropped, http.StatusServiceUnavailable, api.CodeUnavailable},
+	{raft.ErrTransferFailed, http.StatusServiceUnavailable, api.CodeUnavailable},
+	{raft.ErrStopped, http.StatusServiceUnavailable, api.CodeUnavailable},
 }
 
 // codes has the error code for each HTTP status that errorf is called with.
 var codes = map[int]string{
-	http.StatusBadRequest:            CodeInvalid,
-	http.StatusUnauthorized:          CodeUnauthorized,
-	http.StatusForbidden:             CodeForbidden,
-	http.StatusNotFound:              CodeNotFound,
-	http.StatusMethodNotAllowed:      CodeMethod,
-	http.StatusRequestTimeout:        CodeSlowBody,
-	http.StatusRequestEntityTooLarge: CodeTooLarge,
-	http.StatusUnsupportedMediaType:  CodeInvalid,
-	http.StatusMisdirectedRequest:    CodeMisdirected,
-	http.StatusServiceUnavailable:    CodeUnavailable,
+	http.StatusBadRequest:            api.CodeInvalid,
+	http.StatusUnauthorized:          api.CodeUnauthorized,
+	http.StatusForbidden:             api.CodeForbidden,
+	http.StatusNotFound:              api.CodeNotFound,
+	http.StatusMethodNotAllowed:      api.CodeMethod,
+	http.StatusRequestTimeout:        api.CodeSlowBody,
+	http.StatusRequestEntityTooLarge: api.CodeTooLarge,
+	http.StatusUnsupportedMediaType:  api.CodeInvalid,
+	http.StatusMisdirectedRequest:    api.CodeMisdirected,
+	http.StatusServiceUnavailable:    api.CodeUnavailable,
 }
 
 func statusOf(err error) (status int, code string) {
@@ -85,31 +85,8 @@ func statusOf(err error) (status int, code string) {
 			return known.status, known.code
 		}
 	}
-	return http.StatusInternalServerError, CodeInternal
+	return http.StatusInternalServerError, api.CodeInternal
 }
-
-// Codes tell programs why a request failed: see package api.
-const (
-	CodeInvalid        = api.CodeInvalid
-	CodeUnauthorized   = api.CodeUnauthorized
-	CodeForbidden      = api.CodeForbidden
-	CodeNotFound       = api.CodeNotFound
-	CodeMethod         = api.CodeMethod
-	CodeSlowBody       = api.CodeSlowBody
-	CodeConflict       = api.CodeConflict
-	CodeCondition      = api.CodeCondition
-	CodeTooLarge       = api.CodeTooLarge
-	CodeMisdirected    = api.CodeMisdirected
-	CodeReused         = api.CodeReused
-	CodeInternal       = api.CodeInternal
-	CodeUnavailable    = api.CodeUnavailable
-	CodeUnknownOutcome = api.CodeUnknownOutcome
-	CodeNotLeader      = api.CodeNotLeader
-	CodeNoSpace        = api.CodeNoSpace
-)
-
-// ErrorBody is the body of every error answer.
-type ErrorBody = api.ErrorBody
 
 // fail answers with err, even if the client seems to be gone. Such a client may have closed only
 // its sending side, and may still read the answer. If fail wrote nothing, net/http would send that
@@ -123,7 +100,7 @@ func (h *Handler) fail(w http.ResponseWriter, r *http.Request, err error) {
 }
 
 // refusal returns the HTTP status and body for err. If the status is 500, it also logs err.
-func (h *Handler) refusal(r *http.Request, err error) (int, ErrorBody) {
+func (h *Handler) refusal(r *http.Request, err error) (int, api.ErrorBody) {
 	status, code := statusOf(err)
 	switch status {
 	case http.StatusServiceUnavailable:
@@ -133,7 +110,7 @@ func (h *Handler) refusal(r *http.Request, err error) (int, ErrorBody) {
 	case http.StatusInternalServerError:
 		h.log.Error("request failed", "method", r.Method, "path", r.URL.Path, "err", err)
 	}
-	return status, ErrorBody{Error: err.Error(), Code: code}
+	return status, api.ErrorBody{Error: err.Error(), Code: code}
 }
 
 func (h *Handler) writeJSON(w http.ResponseWriter, status int, body any) {

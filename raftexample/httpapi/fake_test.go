@@ -8,8 +8,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/kvstore"
-	"github.com/raft/raft/raftexample/raftnode"
 )
 
 // change is a call that changes the membership.
@@ -18,7 +18,7 @@ type change struct {
 	id      uint64
 	url     string
 	learner bool
-	safety  raftnode.Safety
+	safety  api.Safety
 }
 
 // fakeStore keeps keys in a map. If err is set, calls with a context return that error. If block is
@@ -114,7 +114,7 @@ func (s *fakeStore) noteRead() {
 	s.reads, s.confirmed = append(s.reads, kind), false
 }
 
-func (s *fakeStore) GetStale(key string, admit func(size int) error) (kvstore.Value, bool, error) {
+func (s *fakeStore) GetStale(key string, admit func(size int) error) (api.Value, bool, error) {
 	if s.beforeRead != nil {
 		s.beforeRead()
 	}
@@ -124,11 +124,11 @@ func (s *fakeStore) GetStale(key string, admit func(size int) error) (kvstore.Va
 	v, ok := s.data[key]
 	if ok {
 		if err := admit(len(v)); err != nil {
-			return kvstore.Value{}, false, err
+			return api.Value{}, false, err
 		}
 		s.copied++
 	}
-	return kvstore.Value{Data: []byte(v), Revision: revision}, ok, nil
+	return api.Value{Data: []byte(v), Revision: revision}, ok, nil
 }
 
 func (s *fakeStore) ListStale(rq kvstore.ListRequest) (kvstore.List, error) {
@@ -148,7 +148,7 @@ func (s *fakeStore) ListStale(rq kvstore.ListRequest) (kvstore.List, error) {
 			list.More = true
 			return list, nil
 		}
-		item := kvstore.Item{Key: []byte(key), Value: kvstore.Value{Revision: revision}}
+		item := api.Item{Key: []byte(key), Value: api.Value{Revision: revision}}
 		if !rq.WithoutValues {
 			item.Data = []byte(s.data[key])
 		}
@@ -164,10 +164,10 @@ func (s *fakeStore) Backup(ctx context.Context) (io.ReadCloser, error) {
 	return io.NopCloser(s.backup()), nil
 }
 
-func (s *fakeStore) Members() []raftnode.Member {
-	return []raftnode.Member{
-		{ID: 1, URL: "http://127.0.0.1:12379", Role: raftnode.RoleVoter},
-		{ID: 2, URL: "http://127.0.0.1:22379", Role: raftnode.RoleLearner},
+func (s *fakeStore) Members() []api.Member {
+	return []api.Member{
+		{ID: 1, URL: "http://127.0.0.1:12379", Role: api.RoleVoter},
+		{ID: 2, URL: "http://127.0.0.1:22379", Role: api.RoleLearner},
 	}
 }
 
@@ -181,11 +181,11 @@ func (s *fakeStore) record(ctx context.Context, c change) error {
 	return nil
 }
 
-func (s *fakeStore) SetMember(ctx context.Context, id uint64, url string, learner bool, safety raftnode.Safety) error {
+func (s *fakeStore) SetMember(ctx context.Context, id uint64, url string, learner bool, safety api.Safety) error {
 	return s.record(ctx, change{"set", id, url, learner, safety})
 }
 
-func (s *fakeStore) RemoveMember(ctx context.Context, id uint64, safety raftnode.Safety) error {
+func (s *fakeStore) RemoveMember(ctx context.Context, id uint64, safety api.Safety) error {
 	return s.record(ctx, change{what: "remove", id: id, safety: safety})
 }
 
@@ -193,8 +193,8 @@ func (s *fakeStore) TransferLeader(ctx context.Context, id uint64) error {
 	return s.record(ctx, change{what: "lead", id: id})
 }
 
-func (s *fakeStore) Status() raftnode.Status {
-	return raftnode.Status{
+func (s *fakeStore) Status() api.Status {
+	return api.Status{
 		ID: 1, Role: "leader", Term: 3, Leader: 1, Commit: 9, Applied: 8, FirstIndex: 2, LastIndex: 10,
 		Members: s.Members(),
 	}

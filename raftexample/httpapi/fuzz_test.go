@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/httpapi"
 )
 
@@ -75,8 +76,8 @@ func FuzzBatch(f *testing.F) {
 			require.Empty(t, store.commands)
 			return
 		}
-		var asked httpapi.BatchBody
-		var answer httpapi.BatchAnswer
+		var asked api.BatchBody
+		var answer api.BatchAnswer
 		require.NoError(t, json.Unmarshal(body, &asked))
 		require.NoError(t, json.Unmarshal(w.Body.Bytes(), &answer))
 		require.Len(t, answer.Results, len(asked.Ops))
@@ -84,7 +85,7 @@ func FuzzBatch(f *testing.F) {
 		for i, result := range answer.Results {
 			require.Contains(t, []int{200, 204, 400, 404, 413}, result.Status)
 			require.Equal(t, result.Status >= 400, result.Code != "" && result.Error != "")
-			require.Equal(t, asked.Ops[i].Op == httpapi.BatchGet && result.Status == 200, result.Value != nil)
+			require.Equal(t, asked.Ops[i].Op == api.BatchGet && result.Status == 200, result.Value != nil)
 			if result.Status == http.StatusNoContent {
 				writes++
 			}

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/kvstore"
-	"github.com/raft/raft/raftexample/raftnode"
 )
 
 // Limits of requests.
@@ -258,11 +258,11 @@ func (q *parameters) boolean(name string) bool {
 	return v == "true"
 }
 
-func (q *parameters) safety() raftnode.Safety {
+func (q *parameters) safety() api.Safety {
 	if q.boolean("force") {
-		return raftnode.Forced
+		return api.Forced
 	}
-	return raftnode.Checked
+	return api.Checked
 }
 
 // stale reports whether the client accepts a stale read, from this member's own state.

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/kvstore"
@@ -35,7 +36,7 @@ func request(t *testing.T, h http.Handler, method, target, body string, headers 
 
 func errorIn(t *testing.T, body string) string {
 	t.Helper()
-	var e httpapi.ErrorBody
+	var e api.ErrorBody
 	require.NoError(t, json.Unmarshal([]byte(body), &e), "body %q", body)
 	require.NotEmpty(t, e.Error, "body %q", body)
 	require.NotEmpty(t, e.Code, "body %q", body)
@@ -142,25 +143,25 @@ func TestStatusOfStoreErrors(t *testing.T) {
 		status int
 		code   string
 	}{
-		{"an unknown outcome", raftnode.ErrUnknownOutcome, 503, httpapi.CodeUnknownOutcome},
-		{"a write cut short by the shutdown", fmt.Errorf("%w: %w", raftnode.ErrUnknownOutcome, raftnode.ErrShuttingDown), 503, httpapi.CodeUnknownOutcome},
-		{"a request without effect", fmt.Errorf("%w: no leader", raftnode.ErrNotServed), 503, httpapi.CodeUnavailable},
-		{"a read that took too long", fmt.Errorf("%w: %w", raftnode.ErrNotServed, context.DeadlineExceeded), 503, httpapi.CodeUnavailable},
-		{"a change that took too long", context.DeadlineExceeded, 503, httpapi.CodeUnknownOutcome},
-		{"a shutdown", raftnode.ErrShuttingDown, 503, httpapi.CodeUnavailable},
-		{"a removed member", raftnode.ErrRemoved, 503, httpapi.CodeUnavailable},
-		{"a dropped proposal", &raft.ProposalDroppedError{Reason: raft.DropNoLeader}, 503, httpapi.CodeUnavailable},
-		{"a dropped read", &raft.ReadDroppedError{Reason: "too many"}, 503, httpapi.CodeUnavailable},
-		{"a failed transfer", &raft.TransferError{Target: 2, Reason: "too slow"}, 503, httpapi.CodeUnavailable},
-		{"a member that does not lead", raft.ErrNotLeader, 503, httpapi.CodeNotLeader},
-		{"a stopped member", raft.ErrStopped, 503, httpapi.CodeUnavailable},
-		{"a refused change", &raft.ConfChangeError{Reason: "no voter would be left"}, 409, httpapi.CodeConflict},
-		{"a conflict", &raftnode.ConflictError{Reason: "9 is not a member"}, 409, httpapi.CodeConflict},
-		{"a condition that fails", &kvstore.ConditionError{Revision: 3}, 412, httpapi.CodeCondition},
-		{"an idempotency key of another request", kvstore.ErrIdempotencyReuse, 422, httpapi.CodeReused},
-		{"a disk that is nearly full", httpapi.ErrNoSpace, 507, httpapi.CodeNoSpace},
-		{"an invalid request", fmt.Errorf("%w: no URL", raftnode.ErrInvalid), 400, httpapi.CodeInvalid},
-		{"anything else", errors.New("disk on fire"), 500, httpapi.CodeInternal},
+		{"an unknown outcome", raftnode.ErrUnknownOutcome, 503, api.CodeUnknownOutcome},
+		{"a write cut short by the shutdown", fmt.Errorf("%w: %w", raftnode.ErrUnknownOutcome, raftnode.ErrShuttingDown), 503, api.CodeUnknownOutcome},
+		{"a request without effect", fmt.Errorf("%w: no leader", raftnode.ErrNotServed), 503, api.CodeUnavailable},
+		{"a read that took too long", fmt.Errorf("%w: %w", raftnode.ErrNotServed, context.DeadlineExceeded), 503, api.CodeUnavailable},
+		{"a change that took too long", context.DeadlineExceeded, 503, api.CodeUnknownOutcome},
+		{"a shutdown", raftnode.ErrShuttingDown, 503, api.CodeUnavailable},
+		{"a removed member", raftnode.ErrRemoved, 503, api.CodeUnavailable},
+		{"a dropped proposal", &raft.ProposalDroppedError{Reason: raft.DropNoLeader}, 503, api.CodeUnavailable},
+		{"a dropped read", &raft.ReadDroppedError{Reason: "too many"}, 503, api.CodeUnavailable},
+		{"a failed transfer", &raft.TransferError{Target: 2, Reason: "too slow"}, 503, api.CodeUnavailable},
+		{"a member that does not lead", raft.ErrNotLeader, 503, api.CodeNotLeader},
+		{"a stopped member", raft.ErrStopped, 503, api.CodeUnavailable},
+		{"a refused change", &raft.ConfChangeError{Reason: "no voter would be left"}, 409, api.CodeConflict},
+		{"a conflict", &raftnode.ConflictError{Reason: "9 is not a member"}, 409, api.CodeConflict},
+		{"a condition that fails", &kvstore.ConditionError{Revision: 3}, 412, api.CodeCondition},
+		{"an idempotency key of another request", kvstore.ErrIdempotencyReuse, 422, api.CodeReused},
+		{"a disk that is nearly full", httpapi.ErrNoSpace, 507, api.CodeNoSpace},
+		{"an invalid request", fmt.Errorf("%w: no URL", raftnode.ErrInvalid), 400, api.CodeInvalid},
+		{"anything else", errors.New("disk on fire"), 500, api.CodeInternal},
 	}
 	requests := []struct{ method, target, body string }{
 		{"PUT", "/kv/a", "1"},
@@ -208,10 +209,10 @@ func TestMembershipRequestsReachStore(t *testing.T) {
 	}
 	require.Equal(t, []change{
 		{what: "set", id: 4, url: "http://h:1", learner: true},
-		{what: "set", id: 4, safety: raftnode.Forced},
+		{what: "set", id: 4, safety: api.Forced},
 		{what: "lead", id: 4},
 		{what: "remove", id: 4},
-		{what: "remove", id: 5, safety: raftnode.Forced},
+		{what: "remove", id: 5, safety: api.Forced},
 	}, store.changes)
 }
 

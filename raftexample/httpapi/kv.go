@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/kvstore"
 )
 
@@ -48,7 +49,7 @@ func (h *Handler) getKey(ctx context.Context, w http.ResponseWriter, r *http.Req
 	}
 	held := reservation{h: h, w: w, of: h.answers}
 	defer held.release()
-	var value kvstore.Value
+	var value api.Value
 	err = h.read(ctx, stale, func(ctx context.Context) (err error) {
 		value, err = h.lookUp(ctx, key, held.grow)
 		return err
@@ -76,7 +77,7 @@ var errNoSuchKey = errorf(http.StatusNotFound, "no such key")
 
 // lookUp returns the value of the key in this member's own state. The store calls admit with the
 // size of the value. If admit returns an error, lookUp returns this error and no value.
-func (h *Handler) lookUp(ctx context.Context, key string, admit func(size int) error) (value kvstore.Value, err error) {
+func (h *Handler) lookUp(ctx context.Context, key string, admit func(size int) error) (value api.Value, err error) {
 	if err := h.reads.Acquire(ctx, 1); err != nil {
 		return value, errTooManyReads
 	}
@@ -134,7 +135,7 @@ func commandOf(r *http.Request, op kvstore.Op, q *parameters) (kvstore.Command, 
 }
 
 // newCommand returns a command without a value.
-func newCommand(op kvstore.Op, key string, condition kvstore.Condition, idempotency string) (kvstore.Command, error) {
+func newCommand(op kvstore.Op, key string, condition api.Condition, idempotency string) (kvstore.Command, error) {
 	if len(idempotency) > kvstore.MaxIdempotencyKeySize {
 		return kvstore.Command{}, errorf(http.StatusBadRequest, "%s has %d bytes, more than %d",
 			idempotencyHeader, len(idempotency), kvstore.MaxIdempotencyKeySize)

@@ -13,19 +13,11 @@ import (
 
 // Limits of lists.
 const (
-	// MaxListKeys is the largest number of keys in one ListBody.
-	MaxListKeys     = api.MaxListKeys
 	defaultListKeys = 100
 	// maxListBytes limits an answer: no further key is added once the keys and values in the answer
 	// total this many bytes.
 	maxListBytes = 1 << 20
 )
-
-// ListBody is the answer to a request for many keys.
-type ListBody = api.ListBody
-
-// ListItem is one key.
-type ListItem = api.ListItem
 
 func (h *Handler) listKeys(ctx context.Context, w http.ResponseWriter, r *http.Request) error {
 	q := query(r, "prefix", "limit", "continue", "values", "consistency")
@@ -43,9 +35,9 @@ func (h *Handler) listKeys(ctx context.Context, w http.ResponseWriter, r *http.R
 	if err != nil {
 		return err
 	}
-	body := ListBody{Keys: []ListItem{}, Index: list.Applied}
+	body := api.ListBody{Keys: []api.ListItem{}, Index: list.Applied}
 	for _, item := range list.Items {
-		body.Keys = append(body.Keys, ListItem{
+		body.Keys = append(body.Keys, api.ListItem{
 			Key: url.PathEscape(string(item.Key)), Revision: item.Revision, Value: item.Data,
 		})
 	}
@@ -86,8 +78,8 @@ func (q *parameters) list() kvstore.ListRequest {
 	}
 	var err error
 	if q.Has("limit") {
-		if rq.Limit, err = strconv.Atoi(q.Get("limit")); err != nil || rq.Limit < 1 || rq.Limit > MaxListKeys {
-			q.refuse("limit %q: it must be a number from 1 to %d", q.Get("limit"), MaxListKeys)
+		if rq.Limit, err = strconv.Atoi(q.Get("limit")); err != nil || rq.Limit < 1 || rq.Limit > api.MaxListKeys {
+			q.refuse("limit %q: it must be a number from 1 to %d", q.Get("limit"), api.MaxListKeys)
 		}
 	}
 	rq.After, err = base64.RawURLEncoding.DecodeString(q.Get("continue"))

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"context"
 	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 
@@ -13,7 +12,7 @@ import (
 )
 
 func (h *Handler) getMembers(_ context.Context, w http.ResponseWriter, _ *http.Request) error {
-	h.writeJSON(w, http.StatusOK, map[string][]raftnode.Member{"members": h.store.Members()})
+	h.writeJSON(w, http.StatusOK, map[string][]api.Member{"members": h.store.Members()})
 	return nil
 }
 
@@ -24,9 +23,6 @@ func memberID(r *http.Request) (uint64, error) {
 	}
 	return id, nil
 }
-
-// SafetyQuery returns the request parameters for a Safety.
-func SafetyQuery(safety raftnode.Safety) url.Values { return api.SafetyQuery(safety) }
 
 func (h *Handler) postMember(ctx context.Context, w http.ResponseWriter, r *http.Request) error {
 	id, err := memberID(r)
@@ -92,7 +88,7 @@ func (h *Handler) change(ctx context.Context, w http.ResponseWriter, make func(c
 
 func (h *Handler) getStatus(_ context.Context, w http.ResponseWriter, _ *http.Request) error {
 	h.writeJSON(w, http.StatusOK, struct {
-		raftnode.Status
+		api.Status
 		Version string `json:"version"`
 	}{h.store.Status(), version.Read().Version})
 	return nil

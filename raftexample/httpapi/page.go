@@ -9,7 +9,7 @@ import (
 
 	"github.com/raft/raft/internal/advice"
 	"github.com/raft/raft/internal/webpage"
-	"github.com/raft/raft/raftexample/raftnode"
+	"github.com/raft/raft/raftexample/api"
 )
 
 //go:embed page
@@ -30,7 +30,7 @@ type Cluster struct {
 
 // ClusterMember is the state of one member.
 type ClusterMember struct {
-	raftnode.Member
+	api.Member
 	// Report is the member's own report. If the member has not answered, Report is nil, and Error
 	// has the reason.
 	Report *Report `json:"report,omitempty"`
@@ -39,7 +39,7 @@ type ClusterMember struct {
 
 // Report is a member's report about itself.
 type Report struct {
-	Status raftnode.Status `json:"status"`
+	Status api.Status `json:"status"`
 	// Activity has statistics for the last few completed seconds, newest first.
 	Activity []Second `json:"activity"`
 	// Elections has the most recent changes of the leader that this member has seen, newest first.
@@ -127,7 +127,7 @@ func advise(c Cluster) advised {
 		if r := m.Report; r != nil && r.Status.Role == "leader" && r.Status.Term >= majority.Term {
 			majority.Leader, majority.Term = name, r.Status.Term
 		}
-		if m.Role != raftnode.RoleVoter {
+		if m.Role != api.RoleVoter {
 			continue
 		}
 		if majority.Voters++; m.Report == nil {

@@ -11,9 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/browser"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/internal/must"
-	"github.com/raft/raft/raftexample/raftnode"
 )
 
 // This JavaScript defines helper functions for the scripts of these tests.
@@ -129,21 +129,21 @@ func TestPageFocusAfterChange(t *testing.T) {
 	cluster := func(context.Context) httpapi.Cluster {
 		store.mu.Lock()
 		defer store.mu.Unlock()
-		leader, role := uint64(1), raftnode.RoleLearner
+		leader, role := uint64(1), api.RoleLearner
 		var members []httpapi.ClusterMember
 		for _, c := range store.changes {
 			switch c.what {
 			case "set":
-				role = raftnode.RoleVoter
+				role = api.RoleVoter
 			case "lead":
 				leader = c.id
 			case "remove":
 				return httpapi.Cluster{Members: []httpapi.ClusterMember{}}
 			}
 		}
-		for id, role := range []raftnode.Role{raftnode.RoleVoter, role} {
-			m := httpapi.ClusterMember{Member: raftnode.Member{ID: uint64(id + 1), URL: "http://h:1", Role: role}, Report: &httpapi.Report{Activity: []httpapi.Second{}}}
-			m.Report.Status = raftnode.Status{ID: m.ID, Role: "follower", LastIndex: 1}
+		for id, role := range []api.Role{api.RoleVoter, role} {
+			m := httpapi.ClusterMember{Member: api.Member{ID: uint64(id + 1), URL: "http://h:1", Role: role}, Report: &httpapi.Report{Activity: []httpapi.Second{}}}
+			m.Report.Status = api.Status{ID: m.ID, Role: "follower", LastIndex: 1}
 			if m.ID == leader {
 				m.Report.Status.Role = "leader"
 			}
@@ -171,7 +171,7 @@ func TestPageFocusAfterChange(t *testing.T) {
 	`, &got)
 	require.Equal(t, []string{"member-2", "member-2", "members-heading"}, got)
 	require.Equal(t, []change{
-		{"set", 2, "http://h:1", false, raftnode.Forced}, {what: "lead", id: 2}, {what: "remove", id: 2},
+		{"set", 2, "http://h:1", false, api.Forced}, {what: "lead", id: 2}, {what: "remove", id: 2},
 	}, store.changes, "only the confirmed change is forced, not later ones")
 }
 
@@ -181,13 +181,13 @@ func threeVoters(change func(members []httpapi.ClusterMember)) func(context.Cont
 	members := make([]httpapi.ClusterMember, 3)
 	for i := range members {
 		id := uint64(i + 1)
-		members[i].Member = raftnode.Member{ID: id, URL: "http://h:1", Role: raftnode.RoleVoter}
+		members[i].Member = api.Member{ID: id, URL: "http://h:1", Role: api.RoleVoter}
 		members[i].Report = &httpapi.Report{
 			Activity: []httpapi.Second{}, Clients: fmt.Sprintf("http://h%d:2", id),
 			Elections: []httpapi.Election{{At: 5000, Leader: 1, Term: 3}, {At: 3500, Term: 2}, {At: 2000, Leader: 2, Term: 2}, {At: 1000}},
 			Disk:      httpapi.Disk{Used: 45_600_000, Free: 12_300_000_000, Fsync: 1.25, SlowestFsync: 8},
 		}
-		members[i].Report.Status = raftnode.Status{ID: id, Role: "follower", Term: 3, LastIndex: 1}
+		members[i].Report.Status = api.Status{ID: id, Role: "follower", Term: 3, LastIndex: 1}
 	}
 	members[0].Report.Status.Role = "leader"
 	if change != nil {
@@ -262,7 +262,7 @@ func TestPageShowsDisksAndElections(t *testing.T) {
 	var got []string
 	onPage(t, newFakeStore(), httpapi.Options{Cluster: threeVoters(func(m []httpapi.ClusterMember) {
 		m[0].Report.Status.LastIndex = 100_000
-		m[0].Report.Status.Peers = []raftnode.PeerProgress{{ID: 2, State: "probe"}}
+		m[0].Report.Status.Peers = []api.PeerProgress{{ID: 2, State: "probe"}}
 		silence(m, 2)
 	})}, "", `
 		await until(() => all('.member').length === 3);

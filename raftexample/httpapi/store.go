@@ -4,8 +4,8 @@ import (
 	"context"
 	"io"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/kvstore"
-	"github.com/raft/raft/raftexample/raftnode"
 )
 
 // Store is the replicated store. Its methods are called from many goroutines. Each method returns
@@ -22,24 +22,24 @@ type Store interface {
 	Barrier(ctx context.Context) error
 	// GetStale returns the value of key in this member's own state. Before it allocates memory for
 	// the value, it calls admit with the size. If admit returns an error, GetStale returns it.
-	GetStale(key string, admit func(size int) error) (value kvstore.Value, found bool, err error)
+	GetStale(key string, admit func(size int) error) (value api.Value, found bool, err error)
 	// ListStale returns keys and their values in this member's own state.
 	ListStale(rq kvstore.ListRequest) (kvstore.List, error)
 	// Backup returns the current state as a snapshot stream. The read is linearizable.
 	Backup(ctx context.Context) (io.ReadCloser, error)
 
 	// Members returns the configuration that this member has applied, sorted by id.
-	Members() []raftnode.Member
+	Members() []api.Member
 	// SetMember adds a member as a voter or a learner. If the member exists, SetMember changes its
 	// role or its URL. With an empty url, the member keeps its URL.
-	SetMember(ctx context.Context, id uint64, url string, learner bool, safety raftnode.Safety) error
+	SetMember(ctx context.Context, id uint64, url string, learner bool, safety api.Safety) error
 	// RemoveMember returns nil after the member with this id is removed.
-	RemoveMember(ctx context.Context, id uint64, safety raftnode.Safety) error
+	RemoveMember(ctx context.Context, id uint64, safety api.Safety) error
 	// TransferLeader returns nil after the member with this id has become leader.
 	TransferLeader(ctx context.Context, id uint64) error
 
 	// Status returns this member's own state.
-	Status() raftnode.Status
+	Status() api.Status
 	// Health returns nil if this member can serve requests, otherwise the reason.
 	Health() error
 }

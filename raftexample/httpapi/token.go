@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/raft/raft/internal/access"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/textfile"
 )
 
@@ -177,7 +178,7 @@ func (h *Handler) checkHost(r *http.Request) error {
 
 // Forbid answers with status 403 and err as the reason.
 func Forbid(w http.ResponseWriter, err error) {
-	body, _ := json.Marshal(ErrorBody{Error: err.Error(), Code: CodeForbidden}) // strings can always be encoded
+	body, _ := json.Marshal(api.ErrorBody{Error: err.Error(), Code: api.CodeForbidden}) // strings can always be encoded
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusForbidden)
 	_, _ = w.Write(append(body, '\n')) // an error does not matter

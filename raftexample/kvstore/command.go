@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync/atomic"
+
+	"github.com/raft/raft/raftexample/api"
 )
 
 // Limits of keys and values, in bytes. A key has at least one byte.
@@ -93,7 +95,7 @@ type Command struct {
 	// Value has at most MaxValueSize bytes; a delete has none.
 	Value []byte
 	// If is the condition. If it is false, the command has no effect.
-	If Condition
+	If api.Condition
 	// Idempotency identifies a request over several attempts. Only the first attempt takes
 	// effect. The others get the same result. If Idempotency is empty, every attempt takes effect.
 	Idempotency []byte
@@ -127,7 +129,7 @@ func (c Command) Encode() ([]byte, error) {
 		return nil, fmt.Errorf("%w, not %d", ErrValueSize, len(c.Value))
 	case len(c.Idempotency) > MaxIdempotencyKeySize:
 		return nil, fmt.Errorf("%w, not %d", ErrIdempotencyKeySize, len(c.Idempotency))
-	case c.If.Kind > IfRevision:
+	case c.If.Kind > api.IfRevision:
 		return nil, fmt.Errorf("kvstore: encode: unknown condition %d", c.If.Kind)
 	case c.Op != OpPut && c.Op != OpDelete:
 		return nil, fmt.Errorf("kvstore: encode: unknown %v", c.Op)
@@ -142,7 +144,7 @@ func (c Command) Encode() ([]byte, error) {
 	if len(c.Value) > 0 {
 		b = appendField(b, fieldValue, c.Value)
 	}
-	if c.If.Kind != IfAny {
+	if c.If.Kind != api.IfAny {
 		b = appendField(b, fieldIf, encodeCondition(c.If))
 	}
 	if len(c.Idempotency) > 0 {

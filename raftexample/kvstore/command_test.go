@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/internal/must"
 )
 
@@ -47,7 +48,7 @@ func TestCommandEncoding(t *testing.T) {
 // them. The parameter plain is the encoding of the command without these fields, as old programs
 // know it. The encoding with the fields must begin with plain.
 func requireFields(rt *rapid.T, want Command, plain []byte) {
-	want.If = rapid.SampledFrom([]Condition{{}, {Kind: IfAbsent}, {Kind: IfPresent}, {Kind: IfRevision, Revision: math.MaxUint64}}).Draw(rt, "if")
+	want.If = rapid.SampledFrom([]api.Condition{{}, {Kind: api.IfAbsent}, {Kind: api.IfPresent}, {Kind: api.IfRevision, Revision: math.MaxUint64}}).Draw(rt, "if")
 	want.Idempotency = rapid.SliceOfN(rapid.Byte(), 0, MaxIdempotencyKeySize).Draw(rt, "idempotency")
 	want.TellCreated = rapid.Bool().Draw(rt, "tell created")
 	data := must.Do(want.Encode())
@@ -71,7 +72,7 @@ func TestCommandLimits(t *testing.T) {
 		{"a long key", Command{Op: OpDelete, Key: make([]byte, MaxKeySize+1)}, ErrKeySize},
 		{"a long value", Command{Op: OpPut, Key: key, Value: make([]byte, MaxValueSize+1)}, ErrValueSize},
 		{"a long idempotency key", Command{Op: OpPut, Key: key, Idempotency: make([]byte, MaxIdempotencyKeySize+1)}, ErrIdempotencyKeySize},
-		{"an unknown condition", Command{Op: OpPut, Key: key, If: Condition{Kind: IfRevision + 1}}, nil},
+		{"an unknown condition", Command{Op: OpPut, Key: key, If: api.Condition{Kind: api.IfRevision + 1}}, nil},
 		{"no operation", Command{Key: key}, nil},
 		{"an unknown operation", Command{Op: 3, Key: key}, nil},
 		{"a delete with a value", Command{Op: OpDelete, Key: key, Value: []byte("v")}, nil},
@@ -106,11 +107,11 @@ func TestCommandMalformedOrUnknown(t *testing.T) {
 		{"a field cut short", append(slices.Clone(good), 10, 5, 'x'), ErrMalformed},
 		{"a field without a length", append(slices.Clone(good), 6), ErrMalformed},
 		{"a length without an end", append(slices.Clone(good), 7, 0xff, 0xff), ErrMalformed},
-		{"a later condition", appendField(slices.Clone(good), fieldIf, []byte{byte(IfRevision) + 1, 0}), ErrUnknownCommand},
+		{"a later condition", appendField(slices.Clone(good), fieldIf, []byte{byte(api.IfRevision) + 1, 0}), ErrUnknownCommand},
 		{"no condition", appendField(slices.Clone(good), fieldIf, nil), ErrMalformed},
 		{"a condition that always holds", appendField(slices.Clone(good), fieldIf, []byte{0, 0}), ErrMalformed},
-		{"a condition without a revision", appendField(slices.Clone(good), fieldIf, []byte{byte(IfRevision)}), ErrMalformed},
-		{"a condition with extra bytes", appendField(slices.Clone(good), fieldIf, []byte{byte(IfRevision), 1, 1}), ErrMalformed},
+		{"a condition without a revision", appendField(slices.Clone(good), fieldIf, []byte{byte(api.IfRevision)}), ErrMalformed},
+		{"a condition with extra bytes", appendField(slices.Clone(good), fieldIf, []byte{byte(api.IfRevision), 1, 1}), ErrMalformed},
 		{"a long idempotency key", appendField(slices.Clone(good), fieldIdempotency, make([]byte, MaxIdempotencyKeySize+1)), ErrMalformed},
 		{"no key", appendID([]byte{1, 1}, RequestID{1, 1}), ErrMalformed},
 		{"an empty key", appendField(slices.Clone(good), fieldKey, nil), ErrMalformed},

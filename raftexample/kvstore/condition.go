@@ -27,31 +27,16 @@ func (e *ConditionError) Error() string {
 // Is matches ErrCondition.
 func (e *ConditionError) Is(target error) bool { return target == ErrCondition }
 
-// ConditionKind is the kind of a Condition.
-type ConditionKind = api.ConditionKind
-
-// The kinds of conditions.
-const (
-	IfAny      = api.IfAny
-	IfAbsent   = api.IfAbsent
-	IfPresent  = api.IfPresent
-	IfRevision = api.IfRevision
-)
-
-// Condition is a condition for a command. If it is false when the command is applied, the command
-// has no effect.
-type Condition = api.Condition
-
 // holds reports whether c is true for a key with this revision. A missing key has revision 0.
-func holds(c Condition, revision uint64) bool {
+func holds(c api.Condition, revision uint64) bool {
 	switch c.Kind {
-	case IfAny:
+	case api.IfAny:
 		return true
-	case IfAbsent:
+	case api.IfAbsent:
 		return revision == 0
-	case IfPresent:
+	case api.IfPresent:
 		return revision != 0
-	case IfRevision:
+	case api.IfRevision:
 		return revision != 0 && revision == c.Revision
 	default:
 		panic(fmt.Sprintf("kvstore: unknown condition kind %d", c.Kind))
@@ -61,24 +46,24 @@ func holds(c Condition, revision uint64) bool {
 // maxConditionSize is the largest size of an encoded condition: the kind and the revision.
 const maxConditionSize = 1 + binary.MaxVarintLen64
 
-func encodeCondition(c Condition) []byte {
+func encodeCondition(c api.Condition) []byte {
 	return binary.AppendUvarint([]byte{byte(c.Kind)}, c.Revision)
 }
 
 // decodeCondition decodes a condition. If its kind was introduced by a newer version of this
 // program, the error matches ErrUnknownCommand.
-func decodeCondition(b []byte) (Condition, error) {
-	if len(b) == 0 || b[0] == byte(IfAny) {
-		return Condition{}, fmt.Errorf("%w: condition", ErrMalformed)
+func decodeCondition(b []byte) (api.Condition, error) {
+	if len(b) == 0 || b[0] == byte(api.IfAny) {
+		return api.Condition{}, fmt.Errorf("%w: condition", ErrMalformed)
 	}
-	c := Condition{Kind: ConditionKind(b[0])}
-	if c.Kind > IfRevision {
-		return Condition{}, fmt.Errorf("%w: condition %d", ErrUnknownCommand, c.Kind)
+	c := api.Condition{Kind: api.ConditionKind(b[0])}
+	if c.Kind > api.IfRevision {
+		return api.Condition{}, fmt.Errorf("%w: condition %d", ErrUnknownCommand, c.Kind)
 	}
 	d := decoder{data: b[1:]}
 	c.Revision = d.number()
 	if d.bad || len(d.data) > 0 {
-		return Condition{}, fmt.Errorf("%w: condition", ErrMalformed)
+		return api.Condition{}, fmt.Errorf("%w: condition", ErrMalformed)
 	}
 	return c, nil
 }

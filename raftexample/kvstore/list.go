@@ -22,12 +22,9 @@ type ListRequest struct {
 	WithoutValues bool
 }
 
-// Item is a key with its value. It belongs to the caller.
-type Item = api.Item
-
 // List is an answer to a ListRequest.
 type List struct {
-	Items []Item
+	Items []api.Item
 	// More reports that there are more keys. To get them, send the request again, with the last
 	// returned key as After.
 	More bool
@@ -62,7 +59,7 @@ func (s *Store) List(rq ListRequest) (list List, err error) {
 		if v.Data = slices.Clone(v.Data); rq.WithoutValues {
 			v.Data = nil
 		}
-		list.Items = append(list.Items, Item{Key: slices.Clone(key[1:]), Value: v})
+		list.Items = append(list.Items, api.Item{Key: slices.Clone(key[1:]), Value: v})
 		size += len(key) + len(v.Data)
 		return true, nil
 	})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/storage"
 	"github.com/raft/raft/raftpb"
@@ -26,15 +27,15 @@ func attempt(idempotency, key string) *raftpb.Entry {
 }
 
 // conditional returns an entry with a condition. The idempotency key may be empty.
-func conditional(op Op, key string, c Condition, idempotency string) *raftpb.Entry {
+func conditional(op Op, key string, c api.Condition, idempotency string) *raftpb.Entry {
 	return encode(Command{Op: op, ID: RequestID{Member: 1, Seq: 1}, Key: []byte(key), If: c, Idempotency: []byte(idempotency)})
 }
 
 func TestRetryReturnsFirstResult(t *testing.T) {
 	id := RequestID{1, 1}
 	one, two := put(0, "a", "1"), put(0, "a", "2")
-	create := conditional(OpPut, "a", Condition{Kind: IfAbsent}, "id")
-	remove := conditional(OpDelete, "a", Condition{}, "id")
+	create := conditional(OpPut, "a", api.Condition{Kind: api.IfAbsent}, "id")
+	remove := conditional(OpDelete, "a", api.Condition{}, "id")
 	told := encode(Command{Op: OpPut, ID: id, Key: []byte("a"), Idempotency: []byte("id"), TellCreated: true})
 	tooLate := Result{ID: id, Index: 2, Err: &ConditionError{Revision: 1}}
 	for _, c := range []struct {
@@ -83,9 +84,9 @@ func TestIdempotencyKeyOfOtherRequest(t *testing.T) {
 	m.apply(attempt("id", "a"))
 	for name, e := range map[string]*raftpb.Entry{
 		"another key":       attempt("id", "b"),
-		"another value":     conditional(OpPut, "a", Condition{}, "id"),
-		"another operation": conditional(OpDelete, "a", Condition{}, "id"),
-		"another condition": conditional(OpPut, "a", Condition{Kind: IfPresent}, "id"),
+		"another value":     conditional(OpPut, "a", api.Condition{}, "id"),
+		"another operation": conditional(OpDelete, "a", api.Condition{}, "id"),
+		"another condition": conditional(OpPut, "a", api.Condition{Kind: api.IfPresent}, "id"),
 	} {
 		results := m.apply(e)
 		require.Len(t, results, 1, name)
@@ -157,21 +158,21 @@ func TestRetryAfterSnapshot(t *testing.T) {
 }
 
 func TestConditionIsCheckedWhenApplied(t *testing.T) {
-	is := func(revision uint64) Condition { return Condition{Kind: IfRevision, Revision: revision} }
+	is := func(revision uint64) api.Condition { return api.Condition{Kind: api.IfRevision, Revision: revision} }
 	m := newMachine(t)
 	results := m.apply(
-		conditional(OpPut, "a", is(1), ""),                         // entry 1 fails: the key does not exist
-		conditional(OpPut, "a", Condition{Kind: IfPresent}, ""),    // entry 2 fails: the key does not exist
-		conditional(OpPut, "a", Condition{Kind: IfAbsent}, ""),     // entry 3 creates the key
-		conditional(OpPut, "a", Condition{Kind: IfAbsent}, ""),     // entry 4 fails: the key exists
-		conditional(OpPut, "a", is(3), ""),                         // entry 5 changes the key
-		conditional(OpPut, "a", is(3), ""),                         // entry 6 fails: the key has revision 5
-		conditional(OpDelete, "a", is(3), ""),                      // entry 7 fails: the key has revision 5
-		conditional(OpDelete, "a", is(5), ""),                      // entry 8 deletes the key
-		conditional(OpDelete, "a", is(5), ""),                      // entry 9 fails: the key is deleted
-		conditional(OpPut, "a", Condition{Kind: IfRevision}, ""),   // entry 10 fails: no key has revision 0
-		conditional(OpDelete, "a", Condition{Kind: IfPresent}, ""), // entry 11 fails: the key is deleted
-		conditional(OpDelete, "b", Condition{Kind: IfAbsent}, ""),  // entry 12 succeeds, but there is nothing to delete
+		conditional(OpPut, "a", is(1), ""),                                 // entry 1 fails: the key does not exist
+		conditional(OpPut, "a", api.Condition{Kind: api.IfPresent}, ""),    // entry 2 fails: the key does not exist
+		conditional(OpPut, "a", api.Condition{Kind: api.IfAbsent}, ""),     // entry 3 creates the key
+		conditional(OpPut, "a", api.Condition{Kind: api.IfAbsent}, ""),     // entry 4 fails: the key exists
+		conditional(OpPut, "a", is(3), ""),                                 // entry 5 changes the key
+		conditional(OpPut, "a", is(3), ""),                                 // entry 6 fails: the key has revision 5
+		conditional(OpDelete, "a", is(3), ""),                              // entry 7 fails: the key has revision 5
+		conditional(OpDelete, "a", is(5), ""),                              // entry 8 deletes the key
+		conditional(OpDelete, "a", is(5), ""),                              // entry 9 fails: the key is deleted
+		conditional(OpPut, "a", api.Condition{Kind: api.IfRevision}, ""),   // entry 10 fails: no key has revision 0
+		conditional(OpDelete, "a", api.Condition{Kind: api.IfPresent}, ""), // entry 11 fails: the key is deleted
+		conditional(OpDelete, "b", api.Condition{Kind: api.IfAbsent}, ""),  // entry 12 succeeds, but there is nothing to delete
 	)
 	want := map[int]uint64{1: 0, 2: 0, 4: 3, 6: 5, 7: 5, 9: 0, 10: 0, 11: 0}
 	require.Len(t, results, 12)
@@ -225,7 +226,7 @@ func TestListOrderAndLimits(t *testing.T) {
 		})
 	}
 	list := must.Do(m.List(ListRequest{Limit: 1, MaxBytes: 1, WithoutValues: true}))
-	require.Equal(t, []Item{{Key: []byte("a"), Value: Value{Revision: 1}}}, list.Items)
+	require.Equal(t, []api.Item{{Key: []byte("a"), Value: api.Value{Revision: 1}}}, list.Items)
 }
 
 // This program must be able to use a store that its first version wrote. The store in

@@ -42,18 +42,15 @@ func (s *Store) WaitApplied(ctx context.Context, index uint64) error {
 // ConfState returns the applied configuration, or nil if there is none. It must not be changed.
 func (s *Store) ConfState() *raftpb.ConfState { return s.st.ConfState() }
 
-// Value is the value of a key.
-type Value = api.Value
-
 // Get returns the value of key, or ErrNotFound. This member's state may be old. For a linearizable
 // read, first call ReadIndex of the raft.Node, and wait until the index that it returns is applied.
 //
 // Before Get allocates memory for the value, it calls admit, if not nil, with the size of the
 // value. If admit returns an error, Get returns it. admit must return soon, and must not call the
 // Store.
-func (s *Store) Get(key []byte, admit func(size int) error) (value Value, err error) {
+func (s *Store) Get(key []byte, admit func(size int) error) (value api.Value, err error) {
 	if len(key) == 0 || len(key) > MaxKeySize {
-		return Value{}, fmt.Errorf("%w, not %d", ErrKeySize, len(key))
+		return api.Value{}, fmt.Errorf("%w, not %d", ErrKeySize, len(key))
 	}
 	err = s.st.Read(dataKey(key), func(record []byte) error {
 		v, err := decodeValue(record)
@@ -63,11 +60,11 @@ func (s *Store) Get(key []byte, admit func(size int) error) (value Value, err er
 		if err != nil {
 			return err
 		}
-		value = Value{Data: append([]byte{}, v.Data...), Revision: v.Revision}
+		value = api.Value{Data: append([]byte{}, v.Data...), Revision: v.Revision}
 		return nil
 	})
 	if errors.Is(err, storage.ErrNotFound) {
-		return Value{}, ErrNotFound
+		return api.Value{}, ErrNotFound
 	}
 	return value, err
 }
@@ -127,16 +124,16 @@ func encodeValue(revision uint64, data []byte) []byte {
 	return append(b, data...)
 }
 
-func decodeValue(record []byte) (Value, error) {
+func decodeValue(record []byte) (api.Value, error) {
 	if len(record) == 0 || record[0] != valueVersion {
-		return Value{}, fmt.Errorf("kvstore: stored value of %d bytes does not have format version %d: the value is corrupt, "+
+		return api.Value{}, fmt.Errorf("kvstore: stored value of %d bytes does not have format version %d: the value is corrupt, "+
 			"or in an unknown format", len(record), valueVersion)
 	}
 	revision, n := binary.Uvarint(record[1:])
 	if n <= 0 {
-		return Value{}, fmt.Errorf("kvstore: stored value of %d bytes has no revision, so it is corrupt", len(record))
+		return api.Value{}, fmt.Errorf("kvstore: stored value of %d bytes has no revision, so it is corrupt", len(record))
 	}
-	return Value{Data: record[1+n:], Revision: revision}, nil
+	return api.Value{Data: record[1+n:], Revision: revision}, nil
 }
 
 // readMembers returns the configuration and the members' URLs. A removed member has an empty URL.
@@ -272,7 +269,7 @@ func (a *application) apply(e *raftpb.Entry) (Result, error) {
 // execute executes a command if its condition is true.
 func (a *application) execute(c Command, index uint64) (Result, error) {
 	created := false
-	if c.If.Kind != IfAny || c.TellCreated {
+	if c.If.Kind != api.IfAny || c.TellCreated {
 		revision, err := a.revision(c.Key)
 		if err != nil {
 			return Result{}, err

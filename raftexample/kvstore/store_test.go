@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/storage"
 	"github.com/raft/raft/raftpb"
@@ -227,7 +228,7 @@ func TestApplyDoesNotDependOnBatches(t *testing.T) {
 			entries = append(entries, del(1, key))
 		case 2, 3:
 			c := Command{Op: OpPut, ID: RequestID{1, 1}, Key: []byte(key), Value: []byte("v")}
-			c.If = Condition{Kind: ConditionKind(rng.IntN(4)), Revision: 1 + rng.Uint64N(300)}
+			c.If = api.Condition{Kind: api.ConditionKind(rng.IntN(4)), Revision: 1 + rng.Uint64N(300)}
 			entries = append(entries, encode(c))
 		case 4, 5:
 			entries = append(entries, attempt(string(rune('A'+rng.IntN(12))), key))

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/kvstore"
 	"github.com/raft/raft/raftexample/raftnode"
 	"github.com/raft/raft/raftexample/storage"
@@ -69,7 +70,7 @@ func openStore(dir string, me identity) (*storage.Store, error) {
 
 // Restore fills dir with the state of a backup. Then dir is the data directory of the only member
 // of a new cluster. dir must be empty. If Restore returns an error, do not use dir.
-func Restore(dir, cluster string, only raftnode.Member, backup io.Reader) (_ kvstore.Backup, err error) {
+func Restore(dir, cluster string, only api.Member, backup io.Reader) (_ kvstore.Backup, err error) {
 	if only.ID == 0 || cluster == "" {
 		return kvstore.Backup{}, usagef("a restore requires a member id and a cluster name")
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/raftnode"
 )
@@ -57,7 +58,7 @@ type welcome struct {
 	Founders []uint64 `json:"founders"`
 	// Members are the current members. The list is empty if the answering member has not started
 	// yet.
-	Members []raftnode.Member `json:"members"`
+	Members []api.Member `json:"members"`
 }
 
 // begin decides how the member starts: with a new cluster, by joining one, or from its data.
@@ -137,7 +138,7 @@ func (m *Member) logWaiting(in *introduction) {
 type introduction struct {
 	// others are the members to which this one introduces itself. Their answers may add more
 	// members.
-	others       []raftnode.Member
+	others       []api.Member
 	knownByCount int      // the number of other members that know this new one
 	silent       []uint64 // the ids of the members that do not know it yet
 	why          error    // the error of one of the silent members, preferably errOtherCluster
@@ -202,7 +203,7 @@ func (m *Member) forgetRemoved(ctx context.Context, in *introduction) {
 	for _, id := range slices.Clone(in.silent) {
 		if _, err := m.peers.anyMembership(ctx, in.others, id); errors.Is(err, raftnode.ErrRemoved) {
 			in.silent = slices.DeleteFunc(in.silent, func(other uint64) bool { return other == id })
-			in.others = slices.DeleteFunc(in.others, func(other raftnode.Member) bool { return other.ID == id })
+			in.others = slices.DeleteFunc(in.others, func(other api.Member) bool { return other.ID == id })
 		}
 	}
 }
@@ -233,7 +234,7 @@ func (m *Member) greetOthers(ctx context.Context) {
 // greet introduces this member to all members that are not in knownTo yet. When a member answers,
 // greet adds that member to knownTo.
 func (m *Member) greet(ctx context.Context, knownTo map[uint64]bool) {
-	others := slices.DeleteFunc(m.node.Members(), func(o raftnode.Member) bool {
+	others := slices.DeleteFunc(m.node.Members(), func(o api.Member) bool {
 		return o.ID == m.cfg.ID || o.URL == "" || knownTo[o.ID]
 	})
 	for _, a := range m.introduce(ctx, others) {
@@ -258,9 +259,9 @@ type introduced struct {
 }
 
 // introduce introduces this member to the others in parallel, and returns their answers.
-func (m *Member) introduce(ctx context.Context, others []raftnode.Member) []introduced {
+func (m *Member) introduce(ctx context.Context, others []api.Member) []introduced {
 	query := url.Values{"member": {strconv.FormatUint(m.cfg.ID, 10)}, "life": {m.record.get().Life}}
-	return askAll(others, func(other raftnode.Member) introduced {
+	return askAll(others, func(other api.Member) introduced {
 		a := introduced{to: other.ID}
 		status, err := m.peers.askJSON(ctx, http.MethodPost, other.URL+livesPath+"?"+query.Encode(), &a.welcome)
 		switch status {
@@ -306,7 +307,7 @@ func (m *Member) serveLives(w http.ResponseWriter, r *http.Request) {
 	m.answer(w, r, answer)
 }
 
-func ids(members []raftnode.Member) []uint64 {
+func ids(members []api.Member) []uint64 {
 	all := make([]uint64, len(members))
 	for i, m := range members {
 		all[i] = m.ID

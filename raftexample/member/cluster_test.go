@@ -21,6 +21,7 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/testing/ports"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/member"
@@ -176,7 +177,7 @@ func (c *cluster) config(id uint64) member.Config {
 	}
 	cfg.Cluster = nil
 	for other := range c.addrs {
-		cfg.Cluster = append(cfg.Cluster, raftnode.Member{ID: other, URL: c.url(other)})
+		cfg.Cluster = append(cfg.Cluster, api.Member{ID: other, URL: c.url(other)})
 	}
 	return cfg
 }

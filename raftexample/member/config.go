@@ -16,6 +16,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/raftnode"
 )
@@ -44,7 +45,7 @@ type Config struct {
 	//   - For a joining member, it must list some members that can be reached.
 	//   - After the first start, the members come from the log. The URLs here then only help to reach
 	//     members that have moved.
-	Cluster []raftnode.Member
+	Cluster []api.Member
 	// Join means that the cluster exists already, and this member was or will be added to it. Only
 	// the first start needs Join.
 	Join bool
@@ -186,7 +187,7 @@ func (c *Config) checkCluster() error {
 }
 
 // checkPeerURL returns an error if other members could not connect to m.URL.
-func (c *Config) checkPeerURL(m raftnode.Member) error {
+func (c *Config) checkPeerURL(m api.Member) error {
 	err := raftnode.CheckPeerURL(m.URL)
 	switch {
 	case !errors.Is(err, raftnode.ErrUnspecified):
@@ -206,23 +207,23 @@ func (c *Config) hasData() bool {
 	return err == nil && stored
 }
 
-func (c *Config) self() raftnode.Member { return find(c.Cluster, c.ID) }
+func (c *Config) self() api.Member { return find(c.Cluster, c.ID) }
 
-func (c *Config) others() []raftnode.Member {
-	return slices.DeleteFunc(slices.Clone(c.Cluster), func(m raftnode.Member) bool { return m.ID == c.ID })
+func (c *Config) others() []api.Member {
+	return slices.DeleteFunc(slices.Clone(c.Cluster), func(m api.Member) bool { return m.ID == c.ID })
 }
 
 // find returns the member with this id, or the zero value.
-func find(members []raftnode.Member, id uint64) raftnode.Member {
-	i := slices.IndexFunc(members, func(m raftnode.Member) bool { return m.ID == id })
+func find(members []api.Member, id uint64) api.Member {
+	i := slices.IndexFunc(members, func(m api.Member) bool { return m.ID == id })
 	if i < 0 {
-		return raftnode.Member{}
+		return api.Member{}
 	}
 	return members[i]
 }
 
-func contains(members []raftnode.Member, id uint64) bool {
-	return slices.ContainsFunc(members, func(m raftnode.Member) bool { return m.ID == id })
+func contains(members []api.Member, id uint64) bool {
+	return slices.ContainsFunc(members, func(m api.Member) bool { return m.ID == id })
 }
 
 // ClusterID returns a hash of the cluster's name. It is never 0.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/internal/must"
-	"github.com/raft/raft/raftexample/kvstore"
 	"github.com/raft/raft/raftexample/member"
 )
 
@@ -52,9 +52,9 @@ func TestSharedClientAppliesWritesOnce(t *testing.T) {
 			if v.Revision < known.(uint64) {
 				return fmt.Errorf("a read at revision %d after a write at %d", v.Revision, known)
 			}
-			condition := kvstore.Condition{Kind: kvstore.IfRevision, Revision: v.Revision}
+			condition := api.Condition{Kind: api.IfRevision, Revision: v.Revision}
 			if v.Revision == 0 {
-				condition = kvstore.Condition{Kind: kvstore.IfAbsent}
+				condition = api.Condition{Kind: api.IfAbsent}
 			}
 			revision, err := shared.Put(t.Context(), key, append(v.Data, 'x'), condition)
 			if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Status == http.StatusPreconditionFailed {

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/ports"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/raftnode"
 )
@@ -94,13 +95,13 @@ func listenAt(addr string) (listener net.Listener, url string) {
 func TestIdentityOfFirstMemberIsKnown(t *testing.T) {
 	one, oneURL := listenAt(ports.Reserve(t))
 	two, twoURL := listenAt("127.0.0.1:0")
-	both := []raftnode.Member{{ID: 1, URL: oneURL}, {ID: 2, URL: twoURL}}
+	both := []api.Member{{ID: 1, URL: oneURL}, {ID: 2, URL: twoURL}}
 	first := Config{ID: 1, Dir: t.TempDir() + "/1", ClientAddr: "127.0.0.1:0", PeerListener: one, Cluster: both[:1]}
 	m := must.Do(Start(t.Context(), first))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	must.Do(m.WaitLeader(ctx))
-	require.NoError(t, m.node.SetMember(ctx, 2, twoURL, true, raftnode.Checked))
+	require.NoError(t, m.node.SetMember(ctx, 2, twoURL, true, api.Checked))
 	second := must.Do(Start(ctx, Config{
 		ID: 2, Dir: t.TempDir() + "/2", ClientAddr: "127.0.0.1:0", PeerListener: two, Cluster: both, Join: true,
 	}))
@@ -137,7 +138,7 @@ func TestStartJoinNeedsListOfMembers(t *testing.T) {
 		Logger: slog.New(slog.NewTextHandler(&log, nil))}
 	start := func(ctx context.Context) error {
 		listener, url := listenAt("127.0.0.1:0")
-		cfg.PeerListener, cfg.Cluster = listener, []raftnode.Member{{ID: 1, URL: contact.URL}, {ID: 4, URL: url}}
+		cfg.PeerListener, cfg.Cluster = listener, []api.Member{{ID: 1, URL: contact.URL}, {ID: 4, URL: url}}
 		m, err := Start(ctx, cfg)
 		if err == nil {
 			err = m.Close()

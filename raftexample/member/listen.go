@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/notify"
-	"github.com/raft/raft/raftexample/raftnode"
+	"github.com/raft/raft/raftexample/api"
 )
 
 const (
@@ -49,7 +49,7 @@ func (m *Member) listen(ctx context.Context) (err error) {
 func (m *Member) warnIfHidden() {
 	at, ok := m.peerListener.Addr().(*net.TCPAddr)
 	own := hostOf(m.cfg.self())
-	elsewhere := func(other raftnode.Member) bool { return hostOf(other) != own }
+	elsewhere := func(other api.Member) bool { return hostOf(other) != own }
 	if ok && at.IP.IsLoopback() && net.ParseIP(own) == nil && slices.ContainsFunc(m.cfg.others(), elsewhere) {
 		m.log.Warn("other servers cannot reach this member: its host name resolves to a loopback address on this server; give"+
 			" --listen-peer with an address that they can reach",
@@ -58,7 +58,7 @@ func (m *Member) warnIfHidden() {
 }
 
 // hostOf returns the host in the URL of a member, without the port.
-func hostOf(m raftnode.Member) string {
+func hostOf(m api.Member) string {
 	u, err := url.Parse(m.URL)
 	if err != nil {
 		return ""

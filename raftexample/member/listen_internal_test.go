@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/internal/must"
-	"github.com/raft/raft/raftexample/raftnode"
 )
 
 func TestListenWaitsForAddress(t *testing.T) {
@@ -50,7 +50,7 @@ func TestListenWarnsOfLoopbackName(t *testing.T) {
 			defer listener.Close() //nolint:errcheck // nothing was sent
 			m := &Member{log: slog.New(slog.NewTextHandler(&log, nil)), peerListener: listener}
 			m.cfg.ID = 1
-			m.cfg.Cluster = []raftnode.Member{{ID: 1, URL: test.own}, {ID: 2, URL: test.other}}
+			m.cfg.Cluster = []api.Member{{ID: 1, URL: test.own}, {ID: 2, URL: test.other}}
 			m.warnIfHidden()
 			if !test.warns {
 				require.Empty(t, log.String())

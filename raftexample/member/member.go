@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/kvstore"
 	"github.com/raft/raft/raftexample/metrics"
@@ -258,7 +259,7 @@ func (m *Member) ID() uint64 { return m.cfg.ID }
 func (m *Member) WaitLeader(ctx context.Context) (uint64, error) { return m.node.WaitLeader(ctx) }
 
 // Status returns this member's own state.
-func (m *Member) Status() raftnode.Status { return m.node.Status() }
+func (m *Member) Status() api.Status { return m.node.Status() }
 
 // Reload reads the certificates again, and logs if they have changed, are not valid or expire soon.
 // Reload exists only for these log lines: new certificates and tokens take effect without it.

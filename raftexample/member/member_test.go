@@ -55,10 +55,10 @@ func TestEachMemberServesAllRequests(t *testing.T) {
 		c.must(404, id, "GET", "/kv/"+key, "")
 		c.must(200, id, "GET", "/healthz", "")
 
-		var members struct{ Members []raftnode.Member }
+		var members struct{ Members []api.Member }
 		require.NoError(t, json.Unmarshal([]byte(c.must(200, id, "GET", "/members", "").body), &members))
 		require.Len(t, members.Members, 3)
-		require.Equal(t, raftnode.Member{ID: 2, URL: c.url(2), Role: raftnode.RoleVoter}, members.Members[1])
+		require.Equal(t, api.Member{ID: 2, URL: c.url(2), Role: api.RoleVoter}, members.Members[1])
 
 		var status map[string]any
 		require.NoError(t, json.Unmarshal([]byte(c.must(200, id, "GET", "/status", "").body), &status))
@@ -262,8 +262,8 @@ func TestAddressChangeIsReported(t *testing.T) {
 }
 
 func TestConfigMisuse(t *testing.T) {
-	one := []raftnode.Member{{ID: 1, URL: "http://127.0.0.1:1"}}
-	two := append(one[:1:1], raftnode.Member{ID: 2, URL: "http://127.0.0.1:2"})
+	one := []api.Member{{ID: 1, URL: "http://127.0.0.1:1"}}
+	two := append(one[:1:1], api.Member{ID: 2, URL: "http://127.0.0.1:2"})
 	good := func() member.Config {
 		return member.Config{ID: 1, Dir: t.TempDir(), ClientAddr: "127.0.0.1:0", Cluster: two}
 	}
@@ -276,13 +276,13 @@ func TestConfigMisuse(t *testing.T) {
 		{"no directory", func(c *member.Config) { c.Dir = "" }, "data directory"},
 		{"no address", func(c *member.Config) { c.ClientAddr = "" }, "address for clients"},
 		{"no cluster", func(c *member.Config) { c.Cluster = nil }, "not given"},
-		{"member 0", func(c *member.Config) { c.Cluster = []raftnode.Member{{URL: "http://h:1"}} }, "positive integer"},
+		{"member 0", func(c *member.Config) { c.Cluster = []api.Member{{URL: "http://h:1"}} }, "positive integer"},
 		{"a cluster without this member", func(c *member.Config) { c.ID = 3 }, "member 3 is not in the cluster"},
 		{"a member twice", func(c *member.Config) { c.Cluster = append(two[:2:2], one...) }, "twice"},
-		{"an invalid URL", func(c *member.Config) { c.Cluster = []raftnode.Member{{ID: 1, URL: "h:1"}} }, "peer URL"},
-		{"https without TLS", func(c *member.Config) { c.Cluster = []raftnode.Member{{ID: 1, URL: "https://h:1"}} }, "for TLS, give --peer-cert, --peer-key and --peer-ca"},
+		{"an invalid URL", func(c *member.Config) { c.Cluster = []api.Member{{ID: 1, URL: "h:1"}} }, "peer URL"},
+		{"https without TLS", func(c *member.Config) { c.Cluster = []api.Member{{ID: 1, URL: "https://h:1"}} }, "for TLS, give --peer-cert, --peer-key and --peer-ca"},
 		{"a cluster without other members to join", func(c *member.Config) { c.Cluster, c.Join = one, true }, "at least one"},
-		{"TLS with a certificate only", func(c *member.Config) { c.TLS.Cert = "x"; c.Cluster = []raftnode.Member{{ID: 1, URL: "https://h:1"}} }, "certificate, key and CA"},
+		{"TLS with a certificate only", func(c *member.Config) { c.TLS.Cert = "x"; c.Cluster = []api.Member{{ID: 1, URL: "https://h:1"}} }, "certificate, key and CA"},
 		{"a negative time", func(c *member.Config) { c.DrainTimeout = -1 }, "negative"},
 		{"a short tick", func(c *member.Config) { c.TickInterval = time.Millisecond - 1 }, "too short"},
 	} {
@@ -312,7 +312,7 @@ func TestDataDirectoryOfOtherMember(t *testing.T) {
 	other.ClusterName = "other"
 	requireMisuse(t, other, `belongs to member 1 of cluster "raftexample"`)
 	other = cfg
-	other.ID, other.Cluster = 2, []raftnode.Member{{ID: 2, URL: c.url(1)}}
+	other.ID, other.Cluster = 2, []api.Member{{ID: 2, URL: c.url(1)}}
 	requireMisuse(t, other, "belongs to member 1")
 
 	c.start(cfg)

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/metrics"
-	"github.com/raft/raft/raftexample/raftnode"
 )
 
 const (
@@ -195,7 +195,7 @@ func (m *Member) cluster(ctx context.Context) httpapi.Cluster {
 	ctx, cancel := context.WithTimeout(ctx, reportWait)
 	defer cancel()
 	reached := m.membersAsReached()
-	members := askAll(m.node.Members(), func(member raftnode.Member) httpapi.ClusterMember {
+	members := askAll(m.node.Members(), func(member api.Member) httpapi.ClusterMember {
 		if member.ID == m.cfg.ID {
 			return httpapi.ClusterMember{Member: member, Report: m.report()}
 		}

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/raftnode"
 )
@@ -164,7 +165,7 @@ func (c *peerClient) askJSON(ctx context.Context, method, target string, into an
 }
 
 // askAll calls ask for all members in parallel. The answers are in the order of the members.
-func askAll[T any](members []raftnode.Member, ask func(raftnode.Member) T) []T {
+func askAll[T any](members []api.Member, ask func(api.Member) T) []T {
 	answers := make([]T, len(members))
 	var all sync.WaitGroup
 	for i, m := range members {
@@ -176,7 +177,7 @@ func askAll[T any](members []raftnode.Member, ask func(raftnode.Member) T) []T {
 
 // membership requests the current list of members from a peer. If the member with this id was
 // removed, the error is raftnode.ErrRemoved.
-func (c *peerClient) membership(ctx context.Context, peerURL string, id uint64) (members []raftnode.Member, err error) {
+func (c *peerClient) membership(ctx context.Context, peerURL string, id uint64) (members []api.Member, err error) {
 	status, err := c.askJSON(ctx, http.MethodGet, fmt.Sprintf("%s%s?member=%d", peerURL, membershipPath, id), &members)
 	if status == http.StatusGone {
 		return nil, raftnode.ErrRemoved
@@ -191,9 +192,9 @@ func (c *peerClient) membership(ctx context.Context, peerURL string, id uint64) 
 }
 
 // anyMembership calls membership for several peers in parallel, and returns the first answer.
-func (c *peerClient) anyMembership(ctx context.Context, peers []raftnode.Member, id uint64) ([]raftnode.Member, error) {
+func (c *peerClient) anyMembership(ctx context.Context, peers []api.Member, id uint64) ([]api.Member, error) {
 	type answer struct {
-		members []raftnode.Member
+		members []api.Member
 		err     error
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -235,7 +236,7 @@ func (c *peerClient) forward(ctx context.Context, leaderURL, method, path, body 
 	if status == http.StatusNoContent {
 		return nil
 	}
-	var refusal httpapi.ErrorBody
+	var refusal api.ErrorBody
 	if err := json.Unmarshal(data, &refusal); err != nil {
 		return fmt.Errorf("%w: the leader responded with status %d: %s", raftnode.ErrUnknownOutcome, status, bytes.TrimSpace(data))
 	}
@@ -253,13 +254,13 @@ func forwardError(err error) error {
 
 func kindOf(code string) error {
 	switch code {
-	case httpapi.CodeNotLeader:
+	case api.CodeNotLeader:
 		return raft.ErrNotLeader
-	case httpapi.CodeConflict:
+	case api.CodeConflict:
 		return raftnode.ErrConflict
-	case httpapi.CodeInvalid:
+	case api.CodeInvalid:
 		return raftnode.ErrInvalid
-	case httpapi.CodeUnavailable, httpapi.CodeForbidden:
+	case api.CodeUnavailable, api.CodeForbidden:
 		return raftnode.ErrNotServed
 	}
 	return raftnode.ErrUnknownOutcome

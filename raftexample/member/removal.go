@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/raftnode"
 )
 
@@ -43,7 +44,7 @@ func (m *Member) askForRemoval(ctx context.Context) {
 	if len(peers) == 0 {
 		peers = m.cfg.others()
 	}
-	others := slices.DeleteFunc(peers, func(p raftnode.Member) bool { return p.ID == m.cfg.ID || p.URL == "" })
+	others := slices.DeleteFunc(peers, func(p api.Member) bool { return p.ID == m.cfg.ID || p.URL == "" })
 	members, err := m.peers.anyMembership(ctx, others, m.cfg.ID)
 	switch {
 	case errors.Is(err, raftnode.ErrRemoved):

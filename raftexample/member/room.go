@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/raftnode"
 	"github.com/raft/raft/raftpb"
@@ -267,7 +268,7 @@ func (s *shortage) update(voters int, full []uint64, silent int) {
 func (m *Member) askForRoom(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, reportWait)
 	defer cancel()
-	voters := slices.DeleteFunc(m.membersAsReached(), func(o raftnode.Member) bool { return o.Role != raftnode.RoleVoter })
+	voters := slices.DeleteFunc(m.membersAsReached(), func(o api.Member) bool { return o.Role != api.RoleVoter })
 	var mu sync.Mutex
 	var full []uint64
 	silent := 0
@@ -295,9 +296,9 @@ func (m *Member) askForRoom(ctx context.Context) {
 
 // handOverForRoom transfers leadership from this member, whose disk is full, to a voter with room. A
 // follower with a full disk can refuse entries and fall behind, but a leader must store every write.
-func (m *Member) handOverForRoom(ctx context.Context, voters []raftnode.Member, full []uint64) {
+func (m *Member) handOverForRoom(ctx context.Context, voters []api.Member, full []uint64) {
 	for _, p := range m.node.Status().Peers { // only the leader has Peers in its status
-		isVoter := slices.ContainsFunc(voters, func(v raftnode.Member) bool { return v.ID == p.ID })
+		isVoter := slices.ContainsFunc(voters, func(v api.Member) bool { return v.ID == p.ID })
 		if !p.Active || !isVoter || slices.Contains(full, p.ID) {
 			continue
 		}
@@ -309,7 +310,7 @@ func (m *Member) handOverForRoom(ctx context.Context, voters []raftnode.Member, 
 	}
 }
 
-func (m *Member) hasFullDisk(ctx context.Context, voter raftnode.Member) (bool, error) {
+func (m *Member) hasFullDisk(ctx context.Context, voter api.Member) (bool, error) {
 	if voter.ID == m.cfg.ID {
 		return m.room.isLow(), nil
 	}

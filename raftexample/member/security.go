@@ -8,9 +8,9 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/httpapi"
-	"github.com/raft/raft/raftexample/raftnode"
 )
 
 // security has the certificates of this member and the token for clients, each nil if not in use.
@@ -122,7 +122,7 @@ func isLoopback(addr net.Addr) bool {
 
 // mayChange returns an error unless the sender may change the membership. With TLS, only members
 // may do so.
-func (s *security) mayChange(r *http.Request, members []raftnode.Member) error {
+func (s *security) mayChange(r *http.Request, members []api.Member) error {
 	if s.peers == nil {
 		return nil
 	}

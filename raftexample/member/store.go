@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/kvstore"
 	"github.com/raft/raft/raftexample/raftnode"
@@ -32,7 +33,7 @@ type store struct {
 	shortage *shortage
 	peers    *peerClient
 	// membersAsReached is Member.membersAsReached.
-	membersAsReached func() []raftnode.Member
+	membersAsReached func() []api.Member
 }
 
 func (s *store) Write(ctx context.Context, cmd kvstore.Command) (kvstore.Result, error) {
@@ -61,8 +62,8 @@ func (s *store) Backup(ctx context.Context) (io.ReadCloser, error) {
 	}{kvstore.NewBackup(s.cluster, state), state}, nil
 }
 
-func (s *store) SetMember(ctx context.Context, id uint64, peerURL string, learner bool, safety raftnode.Safety) error {
-	query := httpapi.SafetyQuery(safety)
+func (s *store) SetMember(ctx context.Context, id uint64, peerURL string, learner bool, safety api.Safety) error {
+	query := api.SafetyQuery(safety)
 	if learner {
 		query.Set("learner", "true")
 	}
@@ -71,10 +72,10 @@ func (s *store) SetMember(ctx context.Context, id uint64, peerURL string, learne
 		http.MethodPost, memberPath(id, "", query), peerURL)
 }
 
-func (s *store) RemoveMember(ctx context.Context, id uint64, safety raftnode.Safety) error {
+func (s *store) RemoveMember(ctx context.Context, id uint64, safety api.Safety) error {
 	return s.atLeader(ctx,
 		func() error { return s.Node.RemoveMember(ctx, id, safety) },
-		http.MethodDelete, memberPath(id, "", httpapi.SafetyQuery(safety)), "")
+		http.MethodDelete, memberPath(id, "", api.SafetyQuery(safety)), "")
 }
 
 func (s *store) TransferLeader(ctx context.Context, id uint64) error {

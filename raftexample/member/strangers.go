@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raft/raft/raftexample/raftnode"
+	"github.com/raft/raft/raftexample/api"
 )
 
 const (
@@ -28,7 +28,7 @@ type strangers struct {
 
 // admit reports whether the member with this id may connect. Up to maxStrangers unknown members may
 // connect: a newly added member may need our vote before we learn that it was added.
-func (s *strangers) admit(id uint64, members []raftnode.Member) bool {
+func (s *strangers) admit(id uint64, members []api.Member) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.meet(members)
@@ -46,7 +46,7 @@ func (s *strangers) admit(id uint64, members []raftnode.Member) bool {
 }
 
 // meet forgets the strangers that have since joined the configuration. The caller holds mu.
-func (s *strangers) meet(members []raftnode.Member) {
+func (s *strangers) meet(members []api.Member) {
 	for _, m := range members {
 		delete(s.seen, m.ID)
 	}
@@ -54,7 +54,7 @@ func (s *strangers) meet(members []raftnode.Member) {
 
 // forget removes unknown members that have been disconnected for strangerMemory, and calls drop for
 // each.
-func (s *strangers) forget(members []raftnode.Member, connected map[uint64]bool, drop func(id uint64)) {
+func (s *strangers) forget(members []api.Member, connected map[uint64]bool, drop func(id uint64)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.meet(members)

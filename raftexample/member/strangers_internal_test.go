@@ -9,15 +9,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/internal/must"
-	"github.com/raft/raft/raftexample/raftnode"
 	"github.com/raft/raft/rafthttp"
 	"github.com/raft/raft/raftpb"
 )
 
 func TestUnknownMembersAreForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		members := []raftnode.Member{{ID: 1}, {ID: 2}}
+		members := []api.Member{{ID: 1}, {ID: 2}}
 		var s strangers
 		for id := range uint64(maxStrangers) {
 			require.True(t, s.admit(100+id, members))
@@ -33,7 +33,7 @@ func TestUnknownMembersAreForgotten(t *testing.T) {
 		time.Sleep(strangerMemory - 1)
 		forget()
 		require.Empty(t, dropped)
-		members = append(members, raftnode.Member{ID: 102})
+		members = append(members, api.Member{ID: 102})
 		time.Sleep(time.Nanosecond)
 		forget()
 		require.Len(t, dropped, maxStrangers-2)
@@ -55,7 +55,7 @@ func TestUnknownMemberIsDroppedByTransport(t *testing.T) {
 	listener, url := listenAt("127.0.0.1:0")
 	m := must.Do(Start(t.Context(), Config{
 		ID: 1, Dir: t.TempDir(), ClientAddr: "127.0.0.1:0", PeerListener: listener,
-		Cluster: []raftnode.Member{{ID: 1, URL: url}},
+		Cluster: []api.Member{{ID: 1, URL: url}},
 	}))
 	defer func() { require.NoError(t, m.Close()) }()
 

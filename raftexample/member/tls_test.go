@@ -15,10 +15,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/checked"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/member"
-	"github.com/raft/raft/raftexample/raftnode"
 	"github.com/raft/raft/rafthttp"
 )
 
@@ -231,7 +231,7 @@ func TestConfigFilesUnusable(t *testing.T) {
 	} {
 		cfg := member.Config{
 			ID: 1, Dir: t.TempDir(), ClientAddr: "127.0.0.1:0", PeerAddr: "127.0.0.1:0", TLS: good,
-			Cluster: []raftnode.Member{{ID: 1, URL: "https://127.0.0.1:1"}},
+			Cluster: []api.Member{{ID: 1, URL: "https://127.0.0.1:1"}},
 		}
 		edit(&cfg)
 		_, err := member.Start(t.Context(), cfg)
@@ -262,7 +262,7 @@ func TestTLSNeededForOtherMachines(t *testing.T) {
 			}
 			tt.edit(&cfg)
 			scheme := map[bool]string{true: "https", false: "http"}[cfg.TLS.Enabled()]
-			cfg.Cluster = []raftnode.Member{{ID: 1, URL: scheme + "://127.0.0.1:1"}}
+			cfg.Cluster = []api.Member{{ID: 1, URL: scheme + "://127.0.0.1:1"}}
 			m, err := member.Start(t.Context(), cfg)
 			if tt.says == "" {
 				require.NoError(t, err)

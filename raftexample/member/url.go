@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/raftnode"
 )
 
@@ -41,14 +42,14 @@ func (m *Member) checkURL(ctx context.Context) {
 }
 
 // compareURL logs a warning if this member's URL in the list differs from its configured URL.
-func (m *Member) compareURL(members []raftnode.Member) {
+func (m *Member) compareURL(members []api.Member) {
 	own := m.cfg.self().URL
 	known := find(members, m.cfg.ID)
 	if known.ID == 0 || known.URL == own {
 		return
 	}
 	move := fmt.Sprintf("raftexample members add %d %s", m.cfg.ID, own)
-	if known.Role == raftnode.RoleLearner {
+	if known.Role == api.RoleLearner {
 		move += " --learner"
 	}
 	m.log.Warn("the cluster has a different URL registered for this member: restart the member with that URL, "+
@@ -86,7 +87,7 @@ func (m *Member) lookElsewhere() {
 
 // membersAsReached returns all members. A connected member has the URL that the transport uses for
 // it. Any other member has its URL from the log.
-func (m *Member) membersAsReached() []raftnode.Member {
+func (m *Member) membersAsReached() []api.Member {
 	members := m.node.Members()
 	for _, p := range m.transport.Stats().Peers {
 		for i := range members {

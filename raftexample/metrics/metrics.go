@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/raftnode"
 	"github.com/raft/raft/raftexample/version"
 	"github.com/raft/raft/rafthttp"
@@ -96,7 +97,7 @@ func (t *Timings) Batched(op string, status int) {
 // Source has the functions that return the current values of the metrics.
 type Source struct {
 	// Status and Stats are methods of a raftnode.Node.
-	Status func() raftnode.Status
+	Status func() api.Status
 	Stats  func() raftnode.Stats
 	// Transport is the method Stats of a rafthttp.Transport.
 	Transport func() rafthttp.Stats
@@ -173,12 +174,12 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-func (s sink) member(st raftnode.Status, stats raftnode.Stats) {
+func (s sink) member(st api.Status, stats raftnode.Stats) {
 	s.gauge("has_leader", "1 while this member knows a leader.", one(st.Leader != 0))
 	s.gauge("is_leader", "1 while this member leads.", one(st.Role == "leader"))
 	s.counter("leader_changes_seen_total", "Number of leader changes that this member has seen.", stats.LeaderChanges)
 	s.gauge("term", "The term of this member.", float64(st.Term))
-	roles := map[raftnode.Role]int{raftnode.RoleVoter: 0, raftnode.RoleLearner: 0, raftnode.RoleLeaving: 0}
+	roles := map[api.Role]int{api.RoleVoter: 0, api.RoleLearner: 0, api.RoleLeaving: 0}
 	for _, m := range st.Members {
 		roles[m.Role]++
 	}
@@ -203,7 +204,7 @@ func (s sink) member(st raftnode.Status, stats raftnode.Stats) {
 }
 
 // progress exports what a leader knows of a peer.
-func (s sink) progress(p raftnode.PeerProgress, peer string) {
+func (s sink) progress(p api.PeerProgress, peer string) {
 	s.gauge("peer_match_index", "The last index known to be durable at the peer. Reported only by the leader.",
 		float64(p.Match), "peer", peer)
 	for _, state := range []string{"probe", "replicate", "snapshot"} {

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/metrics"
 	"github.com/raft/raft/raftexample/raftnode"
@@ -20,11 +21,11 @@ import (
 
 func leader() metrics.Source {
 	return metrics.Source{
-		Status: func() raftnode.Status {
-			return raftnode.Status{
+		Status: func() api.Status {
+			return api.Status{
 				ID: 1, Role: "leader", Term: 3, Leader: 1, Commit: 9, Applied: 8, FirstIndex: 2, LastIndex: 10,
-				Members: []raftnode.Member{{ID: 1, Role: raftnode.RoleVoter}, {ID: 2, Role: raftnode.RoleVoter}},
-				Peers:   []raftnode.PeerProgress{{ID: 2, Match: 7, State: "probe", Active: true, Inflight: 4, InflightBytes: 5, RoundTrip: 0.25}},
+				Members: []api.Member{{ID: 1, Role: api.RoleVoter}, {ID: 2, Role: api.RoleVoter}},
+				Peers:   []api.PeerProgress{{ID: 2, Match: 7, State: "probe", Active: true, Inflight: 4, InflightBytes: 5, RoundTrip: 0.25}},
 			}
 		},
 		Stats: func() raftnode.Stats {

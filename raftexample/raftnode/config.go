@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/kvstore"
 	"github.com/raft/raft/raftpb"
 )
@@ -37,7 +38,7 @@ type Machine interface {
 	// Get returns the value of key in this member's state, or kvstore.ErrNotFound. If admit is not
 	// nil, Get first calls admit with the size of the value. If admit returns an error, Get returns
 	// that error.
-	Get(key []byte, admit func(size int) error) (kvstore.Value, error)
+	Get(key []byte, admit func(size int) error) (api.Value, error)
 	// List returns keys with their values in this member's state.
 	List(rq kvstore.ListRequest) (kvstore.List, error)
 	// Applied returns the last applied index.
@@ -78,10 +79,10 @@ type Config struct {
 
 	// Bootstrap is the first configuration of a new cluster, sorted by id. It must be the same
 	// on all members. It is only used if Log is new. Leave it empty for a member that joins.
-	Bootstrap []Member
+	Bootstrap []api.Member
 	// Contacts is for a member that joins a cluster. Until it receives the configuration, it can
 	// exchange messages with the members listed here.
-	Contacts []Member
+	Contacts []api.Member
 
 	// TickInterval is the duration of a tick. A heartbeat interval has one tick, an election
 	// timeout 10 to 20. Default 100 ms.

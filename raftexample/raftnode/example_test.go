@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/kvstore"
 	"github.com/raft/raft/raftexample/raftnode"
 	"github.com/raft/raft/raftexample/storage"
@@ -25,7 +26,7 @@ type member struct {
 
 // startMember starts a member. The database holds the log and the state machine. The transport
 // passes messages from peers to the Node.
-func startMember(dir string, id uint64, all []raftnode.Member, listener net.Listener) (*member, error) {
+func startMember(dir string, id uint64, all []api.Member, listener net.Listener) (*member, error) {
 	store, err := storage.Open(storage.Options{Dir: dir, ClusterID: 1, MemberID: id})
 	if err != nil {
 		return nil, err
@@ -60,12 +61,12 @@ func Example() {
 	defer os.RemoveAll(dir) //nolint:errcheck // the directory is temporary
 
 	listeners := make([]net.Listener, 3)
-	all := make([]raftnode.Member, 3)
+	all := make([]api.Member, 3)
 	for i := range all {
 		if listeners[i], err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
 			log.Fatal(err)
 		}
-		all[i] = raftnode.Member{ID: uint64(i + 1), URL: "http://" + listeners[i].Addr().String()}
+		all[i] = api.Member{ID: uint64(i + 1), URL: "http://" + listeners[i].Addr().String()}
 	}
 	members := make([]*member, 3)
 	for i, m := range all {

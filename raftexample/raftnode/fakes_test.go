@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/kvstore"
 	"github.com/raft/raft/raftpb"
@@ -239,11 +240,11 @@ func (f *fakeMachine) WaitApplied(ctx context.Context, index uint64) error {
 	}
 }
 
-func (f *fakeMachine) Get([]byte, func(int) error) (kvstore.Value, error) {
+func (f *fakeMachine) Get([]byte, func(int) error) (api.Value, error) {
 	if f.value == "" {
-		return kvstore.Value{}, kvstore.ErrNotFound
+		return api.Value{}, kvstore.ErrNotFound
 	}
-	return kvstore.Value{Data: []byte(f.value)}, nil
+	return api.Value{Data: []byte(f.value)}, nil
 }
 
 func (f *fakeMachine) List(kvstore.ListRequest) (kvstore.List, error) { return kvstore.List{}, nil }

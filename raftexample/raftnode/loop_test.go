@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/kvstore"
 	"github.com/raft/raft/raftpb"
@@ -226,7 +227,7 @@ func TestMembershipChangeUpdatesPeers(t *testing.T) {
 		b.handle(raft.Ready{CommittedEntries: []*raftpb.Entry{add}, Mark: 1})
 		require.Equal(t, []string{"save", "ack append", "apply conf change", "apply", "ack apply"}, b.journal.get())
 		require.Equal(t, "http://h:4", b.transport.peers[4])
-		require.Equal(t, Member{ID: 4, URL: "http://h:4", Role: RoleLearner}, b.Members()[3])
+		require.Equal(t, api.Member{ID: 4, URL: "http://h:4", Role: api.RoleLearner}, b.Members()[3])
 	})
 }
 

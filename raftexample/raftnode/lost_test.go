@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/kvstore"
 	"github.com/raft/raft/raftpb"
@@ -299,7 +300,7 @@ func TestJoiningMemberRefusesRequests(t *testing.T) {
 }
 
 func TestBootstrapLetsRequestsWait(t *testing.T) {
-	onBench(t, Config{Bootstrap: []Member{{ID: 1, URL: "http://h:1"}}}, func(t *testing.T, b *bench) {
+	onBench(t, Config{Bootstrap: []api.Member{{ID: 1, URL: "http://h:1"}}}, func(t *testing.T, b *bench) {
 		b.commits(t)
 		b.machine.conf.set(nil)
 		b.led(1, 1)
@@ -357,7 +358,7 @@ func TestRemovalDropsLaterProposals(t *testing.T) {
 			b.leading(t)
 			b.raft.change = func(context.Context, raftpb.ConfChangeI) error { return tt.refused }
 			b.led(1, 4)
-			go func() { _ = b.RemoveMember(within(t, time.Hour), 3, Checked) }() // the change is never applied
+			go func() { _ = b.RemoveMember(within(t, time.Hour), 3, api.Checked) }() // the change is never applied
 			synctest.Wait()
 			prop := &raftpb.Message{Type: raftpb.MsgProp, From: tt.from, To: 1, Term: tt.term, Entries: entries(0, 0)}
 			require.NoError(t, b.Process(t.Context(), prop))
@@ -444,7 +445,7 @@ func TestMembershipChangeAfterLeaderChange(t *testing.T) {
 				return nil
 			}
 			b.led(1, 1)
-			done := begin(func() error { return b.RemoveMember(within(t, time.Minute), 3, Checked) })
+			done := begin(func() error { return b.RemoveMember(within(t, time.Minute), 3, api.Checked) })
 			synctest.Wait()
 			b.led(raft.None, 2)
 			b.led(1, 3)

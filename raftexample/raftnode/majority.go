@@ -7,17 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftpb"
-)
-
-// Safety says whether to refuse a change of the membership that may cost the cluster its majority.
-type Safety = api.Safety
-
-// The values of Safety.
-const (
-	Checked = api.Checked
-	Forced  = api.Forced
 )
 
 // electionTicks is the number of ticks of the shortest election timeout.

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/kvstore"
 	"github.com/raft/raft/raftpb"
 )
@@ -75,8 +76,8 @@ func TestMajorityForcedChange(t *testing.T) {
 	onBench(t, Config{}, func(t *testing.T, b *bench) {
 		changes := b.leading(t)
 		b.raft.status.set(ledBy(2, 3))
-		require.NoError(t, b.RemoveMember(within(t, time.Minute), 3, Forced))
-		require.NoError(t, b.SetMember(within(t, time.Minute), 9, "http://h:9", false, Forced))
+		require.NoError(t, b.RemoveMember(within(t, time.Minute), 3, api.Forced))
+		require.NoError(t, b.SetMember(within(t, time.Minute), 9, "http://h:9", false, api.Forced))
 		require.Len(t, *changes, 2)
 	})
 }
@@ -90,14 +91,14 @@ func TestMajorityWaitsForAnswers(t *testing.T) {
 		b.raft.status.set(ledBy(2))
 		start := time.Now()
 		time.AfterFunc(electionTicks*b.cfg.TickInterval/2, func() { b.raft.status.set(ledBy(2, 2, 3)) })
-		require.NoError(t, b.RemoveMember(within(t, time.Minute), 3, Checked))
+		require.NoError(t, b.RemoveMember(within(t, time.Minute), 3, api.Checked))
 		require.GreaterOrEqual(t, time.Since(start), electionTicks*b.cfg.TickInterval/2)
 
 		b.raft.status.set(ledBy(2))
 		time.AfterFunc(time.Millisecond, func() {
 			b.raft.status.set(raft.Status{BasicStatus: raft.BasicStatus{RaftState: raft.StateFollower, Lead: 2}})
 		})
-		require.ErrorIs(t, b.RemoveMember(within(t, time.Minute), 2, Checked), raft.ErrNotLeader)
+		require.ErrorIs(t, b.RemoveMember(within(t, time.Minute), 2, api.Checked), raft.ErrNotLeader)
 	})
 }
 
@@ -108,7 +109,7 @@ func TestMajorityNeedsAnswerOfNewVoter(t *testing.T) {
 		st := ledBy(3, 2, 3, 4) // a new voter counts as active at first, even if it has never answered
 		st.Progress[3].Match = 0
 		b.raft.status.set(st)
-		err := b.SetMember(within(t, time.Minute), 9, "http://h:9", false, Checked)
+		err := b.SetMember(within(t, time.Minute), 9, "http://h:9", false, api.Checked)
 		require.ErrorContains(t, err, "4 are unreachable")
 		require.Empty(t, *changes)
 	})
@@ -119,7 +120,7 @@ func TestMajorityNeedsConnection(t *testing.T) {
 		changes := b.leading(t)
 		b.raft.status.set(ledBy(2, 2, 3))
 		b.transport.away.set(2)
-		require.ErrorContains(t, b.RemoveMember(within(t, time.Minute), 3, Checked), "2 would be unreachable")
+		require.ErrorContains(t, b.RemoveMember(within(t, time.Minute), 3, api.Checked), "2 would be unreachable")
 		require.Empty(t, *changes)
 	})
 }
@@ -157,7 +158,7 @@ func TestMajorityOfConcurrentChanges(t *testing.T) {
 			}
 			errs := make(chan error, 2)
 			for _, id := range []uint64{8, 9} {
-				go func() { errs <- b.SetMember(within(t, time.Minute), id, tt.url(id), tt.learner, Checked) }()
+				go func() { errs <- b.SetMember(within(t, time.Minute), id, tt.url(id), tt.learner, api.Checked) }()
 			}
 			first, second := <-errs, <-errs
 			if first != nil { // the refused call may return sooner
@@ -175,7 +176,7 @@ func TestMajorityKeepsOnlyVoter(t *testing.T) {
 		changes := b.leading(t)
 		b.machine.conf.set(&raftpb.ConfState{Voters: []uint64{1}})
 		for _, err := range []error{
-			b.RemoveMember(t.Context(), 1, Forced), b.SetMember(t.Context(), 1, "", true, Forced),
+			b.RemoveMember(t.Context(), 1, api.Forced), b.SetMember(t.Context(), 1, "", true, api.Forced),
 		} {
 			require.ErrorIs(t, err, ErrConflict)
 			require.ErrorContains(t, err, "member 1 is the only voter")

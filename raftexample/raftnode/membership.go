@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/kvstore"
 	"github.com/raft/raft/raftpb"
 )
@@ -25,7 +26,7 @@ import (
 // Only the leader accepts changes, because only the leader can check them. Other members return
 // raft.ErrNotLeader, without effect. Further errors match ErrInvalid, ErrConflict,
 // raft.ErrConfChangeRefused, ErrNotServed or ErrUnknownOutcome.
-func (n *Node) SetMember(ctx context.Context, id uint64, peerURL string, learner bool, safety Safety) error {
+func (n *Node) SetMember(ctx context.Context, id uint64, peerURL string, learner bool, safety api.Safety) error {
 	return n.oneByOne(ctx, func() error { return n.setMember(ctx, id, peerURL, learner, safety) })
 }
 
@@ -59,13 +60,13 @@ func (n *Node) oneByOne(ctx context.Context, change func() error) error {
 	}
 }
 
-func (n *Node) setMember(ctx context.Context, id uint64, peerURL string, learner bool, safety Safety) error {
+func (n *Node) setMember(ctx context.Context, id uint64, peerURL string, learner bool, safety api.Safety) error {
 	if err := n.neverRemoved(id); err != nil {
 		return err
 	}
-	role := RoleVoter
+	role := api.RoleVoter
 	if learner {
-		role = RoleLearner
+		role = api.RoleLearner
 	}
 	members := n.Members()
 	known, isKnown := find(members, id)
@@ -103,7 +104,7 @@ func (n *Node) neverRemoved(id uint64) error {
 
 // checkURL refuses a peer URL that is invalid, that another member has, or whose scheme differs
 // from that of the other members.
-func checkURL(members []Member, id uint64, peerURL string) error {
+func checkURL(members []api.Member, id uint64, peerURL string) error {
 	if peerURL == "" {
 		return fmt.Errorf("%w: member %d is new: the request body must hold its peer URL", ErrInvalid, id)
 	}
@@ -153,11 +154,11 @@ func (n *Node) awaitCaughtUp(ctx context.Context, id uint64) error {
 // does not remove itself if another voter can lead. Instead, it transfers leadership and returns
 // raft.ErrNotLeader, and the caller must send the request to the new leader. The other errors are
 // the same as for SetMember.
-func (n *Node) RemoveMember(ctx context.Context, id uint64, safety Safety) error {
+func (n *Node) RemoveMember(ctx context.Context, id uint64, safety api.Safety) error {
 	return n.oneByOne(ctx, func() error { return n.removeMember(ctx, id, safety) })
 }
 
-func (n *Node) removeMember(ctx context.Context, id uint64, safety Safety) error {
+func (n *Node) removeMember(ctx context.Context, id uint64, safety api.Safety) error {
 	if _, ok := find(n.Members(), id); !ok {
 		return conflictf("%d is not a member", id)
 	}
@@ -171,13 +172,13 @@ func (n *Node) removeMember(ctx context.Context, id uint64, safety Safety) error
 // allow returns nil if this leader may propose the change now. If the change would take away this
 // leader's own vote, and another voter can lead, allow transfers leadership and returns
 // raft.ErrNotLeader. The new leader must then make the change.
-func (n *Node) allow(ctx context.Context, change *raftpb.ConfChange, safety Safety) error {
+func (n *Node) allow(ctx context.Context, change *raftpb.ConfChange, safety api.Safety) error {
 	voters := n.voters()
 	keepsVote := change.Type == raftpb.ConfChangeAddNode || change.Type == raftpb.ConfChangeUpdateNode
 	if !keepsVote && slices.Equal(voters, []uint64{change.NodeId}) {
 		return conflictf("member %d is the only voter: make another member a voter first", change.NodeId)
 	}
-	if safety == Checked {
+	if safety == api.Checked {
 		if err := n.requireMajority(ctx, change); err != nil {
 			return err
 		}
@@ -197,7 +198,7 @@ func (n *Node) allow(ctx context.Context, change *raftpb.ConfChange, safety Safe
 
 func (n *Node) voters() (ids []uint64) {
 	for _, m := range n.Members() {
-		if m.Role == RoleVoter {
+		if m.Role == api.RoleVoter {
 			ids = append(ids, m.ID)
 		}
 	}
@@ -265,7 +266,7 @@ func (n *Node) TransferLeader(ctx context.Context, id uint64) error {
 	switch m, ok := find(n.Members(), id); {
 	case !ok:
 		return conflictf("%d is not a member", id)
-	case m.Role != RoleVoter:
+	case m.Role != api.RoleVoter:
 		return conflictf("member %d is a %s and cannot lead", id, m.Role)
 	case id == n.cfg.ID:
 		return nil
@@ -353,11 +354,11 @@ func (n *Node) mustLead() error {
 	return nil
 }
 
-func find(members []Member, id uint64) (Member, bool) {
+func find(members []api.Member, id uint64) (api.Member, bool) {
 	for _, m := range members {
 		if m.ID == id {
 			return m, true
 		}
 	}
-	return Member{}, false
+	return api.Member{}, false
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/kvstore"
 )
 
@@ -210,9 +211,9 @@ func (n *Node) pause(ctx context.Context, changed <-chan struct{}) bool {
 // Get returns the value of key. It is a linearizable read: it sees everything acknowledged before
 // the call. The value belongs to the caller. An error matches ErrInvalid or ErrNotServed, or comes
 // from the storage.
-func (n *Node) Get(ctx context.Context, key string) (value kvstore.Value, found bool, err error) {
+func (n *Node) Get(ctx context.Context, key string) (value api.Value, found bool, err error) {
 	if err := n.Barrier(ctx); err != nil {
-		return kvstore.Value{}, false, err
+		return api.Value{}, false, err
 	}
 	return n.GetStale(key, nil)
 }
@@ -279,15 +280,15 @@ func (n *Node) readError(err error, what string) error {
 // GetStale returns the value of key in this member's own state, which may lag. If admit is not nil,
 // GetStale calls admit with the size of the value, before it allocates memory for the value. If
 // admit returns an error, GetStale returns that error.
-func (n *Node) GetStale(key string, admit func(size int) error) (value kvstore.Value, found bool, err error) {
+func (n *Node) GetStale(key string, admit func(size int) error) (value api.Value, found bool, err error) {
 	v, err := n.cfg.Machine.Get([]byte(key), admit)
 	switch {
 	case errors.Is(err, kvstore.ErrNotFound):
-		return kvstore.Value{}, false, nil
+		return api.Value{}, false, nil
 	case err != nil && n.running.Err() != nil:
-		return kvstore.Value{}, false, fmt.Errorf("%w: %w", ErrNotServed, n.stopReason())
+		return api.Value{}, false, fmt.Errorf("%w: %w", ErrNotServed, n.stopReason())
 	case err != nil:
-		return kvstore.Value{}, false, err
+		return api.Value{}, false, err
 	}
 	return v, true, nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/kvstore"
 	"github.com/raft/raft/raftpb"
@@ -154,7 +155,7 @@ func TestRequestsEndWithMember(t *testing.T) {
 			go func() { write <- b.Put(t.Context(), "a", nil) }()
 			b.leading(t)
 			b.raft.change = func(context.Context, raftpb.ConfChangeI) error { return &raft.ConfChangeError{PendingIndex: 7} }
-			go func() { change <- b.RemoveMember(t.Context(), 2, Checked) }()
+			go func() { change <- b.RemoveMember(t.Context(), 2, api.Checked) }()
 			synctest.Wait()
 			tt.end(b)
 			err := <-write
@@ -171,7 +172,7 @@ func TestRequestsEndWithMember(t *testing.T) {
 			err = b.Put(t.Context(), "a", nil)
 			require.ErrorIs(t, err, ErrNotServed, "a write to a stopped member has no effect")
 			require.ErrorIs(t, err, tt.want)
-			require.ErrorIs(t, b.RemoveMember(t.Context(), 2, Checked), tt.want)
+			require.ErrorIs(t, b.RemoveMember(t.Context(), 2, api.Checked), tt.want)
 		})
 	}
 }
@@ -283,11 +284,11 @@ func (b *bench) leading(t *testing.T) *[]*raftpb.ConfChange {
 type change func(b *bench, ctx context.Context) error
 
 func setting(id uint64, url string, learner bool) change {
-	return func(b *bench, ctx context.Context) error { return b.SetMember(ctx, id, url, learner, Checked) }
+	return func(b *bench, ctx context.Context) error { return b.SetMember(ctx, id, url, learner, api.Checked) }
 }
 
 func removing(id uint64) change {
-	return func(b *bench, ctx context.Context) error { return b.RemoveMember(ctx, id, Checked) }
+	return func(b *bench, ctx context.Context) error { return b.RemoveMember(ctx, id, api.Checked) }
 }
 
 func TestMembershipProposals(t *testing.T) {
@@ -336,7 +337,7 @@ func TestMembershipIllegalChanges(t *testing.T) {
 		{"a URL of another scheme", setting(4, "https://h:4", false), ErrConflict, "speak http"},
 		{"the id of a member that was removed", func(b *bench, ctx context.Context) error {
 			b.machine.removed.set(4)
-			return b.SetMember(ctx, 4, "http://h:4", true, Forced)
+			return b.SetMember(ctx, 4, "http://h:4", true, api.Forced)
 		}, ErrConflict, "choose an id that was never used"},
 		{"the removal of an unknown member", removing(4), ErrConflict, "4 is not a member"},
 		{"a transfer to an unknown member", func(b *bench, ctx context.Context) error { return b.TransferLeader(ctx, 4) },
@@ -357,8 +358,8 @@ func TestMembershipIllegalChanges(t *testing.T) {
 func TestMembershipUnchanged(t *testing.T) {
 	onBench(t, Config{}, func(t *testing.T, b *bench) {
 		changes := b.leading(t)
-		require.NoError(t, b.SetMember(t.Context(), 3, "http://h:3", false, Checked))
-		require.NoError(t, b.SetMember(t.Context(), 3, "", false, Checked))
+		require.NoError(t, b.SetMember(t.Context(), 3, "http://h:3", false, api.Checked))
+		require.NoError(t, b.SetMember(t.Context(), 3, "", false, api.Checked))
 		require.NoError(t, b.TransferLeader(t.Context(), 1))
 		require.Empty(t, *changes)
 	})
@@ -370,7 +371,7 @@ func TestMembershipRefusedByRaft(t *testing.T) {
 		b.raft.change = func(context.Context, raftpb.ConfChangeI) error {
 			return &raft.ConfChangeError{Reason: "no voter would be left"}
 		}
-		err := b.RemoveMember(within(t, time.Second), 3, Checked)
+		err := b.RemoveMember(within(t, time.Second), 3, api.Checked)
 		require.ErrorIs(t, err, raft.ErrConfChangeRefused)
 		require.ErrorContains(t, err, "no voter")
 	})
@@ -386,7 +387,7 @@ func TestMembershipChangeWaitsForPendingOne(t *testing.T) {
 			}
 			return take(ctx, cc)
 		}
-		done := begin(func() error { return b.RemoveMember(within(t, time.Minute), 3, Checked) })
+		done := begin(func() error { return b.RemoveMember(within(t, time.Minute), 3, api.Checked) })
 		synctest.Wait()
 		require.Empty(t, *changes)
 		b.machine.setApplied(5)
@@ -395,7 +396,7 @@ func TestMembershipChangeWaitsForPendingOne(t *testing.T) {
 		b.raft.change = func(context.Context, raftpb.ConfChangeI) error {
 			return &raft.ConfChangeError{Reason: "one is not applied yet", PendingIndex: 50}
 		}
-		require.ErrorIs(t, b.RemoveMember(within(t, time.Second), 3, Checked), raft.ErrConfChangeRefused)
+		require.ErrorIs(t, b.RemoveMember(within(t, time.Second), 3, api.Checked), raft.ErrConfChangeRefused)
 	})
 }
 
@@ -405,7 +406,7 @@ func TestMembershipRemovalAndAddTogether(t *testing.T) {
 		b.raft.change = func(context.Context, raftpb.ConfChangeI) error {
 			return &raft.ConfChangeError{Reason: "the removal is not applied yet", PendingIndex: 5}
 		}
-		done := begin(func() error { return b.SetMember(within(t, time.Minute), 3, "", true, Checked) })
+		done := begin(func() error { return b.SetMember(within(t, time.Minute), 3, "", true, api.Checked) })
 		synctest.Wait()
 		b.machine.removed.set(3)
 		b.machine.setApplied(5)
@@ -417,7 +418,7 @@ func TestMembershipRefusedWhenApplied(t *testing.T) {
 	onBench(t, Config{}, func(t *testing.T, b *bench) {
 		b.leading(t)
 		b.raft.confErr = &raft.ConfChangeError{Reason: "too late"}
-		err := b.RemoveMember(within(t, time.Second), 3, Checked)
+		err := b.RemoveMember(within(t, time.Second), 3, api.Checked)
 		require.ErrorIs(t, err, raft.ErrConfChangeRefused)
 		require.ErrorContains(t, err, "too late")
 		require.NoError(t, b.running.Err(), "the refused removal does not stop the member")
@@ -433,12 +434,12 @@ func TestMembershipPromotionWaitsForLearner(t *testing.T) {
 			return raft.Status{BasicStatus: raft.BasicStatus{RaftState: raft.StateLeader, Commit: 10}, Progress: []raft.PeerStatus{{ID: 2, Match: 10, RecentActive: true}, {ID: 3, Learner: true, Match: match}}}
 		}
 		b.raft.status.set(progress(4))
-		err := b.SetMember(within(t, time.Second), 3, "", false, Checked)
+		err := b.SetMember(within(t, time.Second), 3, "", false, api.Checked)
 		require.ErrorIs(t, err, ErrNotServed)
 		require.ErrorContains(t, err, "it has 4 of 10")
 		require.Empty(t, *changes)
 
-		done := begin(func() error { return b.SetMember(within(t, time.Minute), 3, "", false, Checked) })
+		done := begin(func() error { return b.SetMember(within(t, time.Minute), 3, "", false, api.Checked) })
 		time.Sleep(time.Second)
 		require.Empty(t, *changes)
 		b.raft.status.set(progress(10))
@@ -447,7 +448,7 @@ func TestMembershipPromotionWaitsForLearner(t *testing.T) {
 
 		b.machine.conf.set(&raftpb.ConfState{Voters: []uint64{1, 2}, Learners: []uint64{3}})
 		b.raft.status.set(progress(4))
-		done = begin(func() error { return b.SetMember(within(t, time.Minute), 3, "", false, Checked) })
+		done = begin(func() error { return b.SetMember(within(t, time.Minute), 3, "", false, api.Checked) })
 		time.Sleep(time.Second)
 		b.raft.status.set(raft.Status{BasicStatus: raft.BasicStatus{RaftState: raft.StateFollower}})
 		require.ErrorIs(t, <-done, raft.ErrNotLeader)
@@ -508,7 +509,7 @@ func TestStatus(t *testing.T) {
 		require.EqualValues(t, 10, s.Commit)
 		require.EqualValues(t, 9, s.Applied)
 		require.Len(t, s.Members, 3)
-		require.Equal(t, []PeerProgress{
+		require.Equal(t, []api.PeerProgress{
 			{ID: 2, Match: 8, State: "probe", Active: true},
 			{ID: 3, Match: 9, State: "probe", Active: true},
 		}, s.Peers)
@@ -518,10 +519,10 @@ func TestStatus(t *testing.T) {
 func TestStatusOfLeavingMember(t *testing.T) {
 	onBench(t, Config{}, func(t *testing.T, b *bench) {
 		b.machine.conf.set(&raftpb.ConfState{Voters: []uint64{1, 2}, VotersOutgoing: []uint64{2, 3}, LearnersNext: []uint64{3}})
-		require.Equal(t, []Member{
-			{ID: 1, URL: "http://h:1", Role: RoleVoter},
-			{ID: 2, URL: "http://h:2", Role: RoleVoter},
-			{ID: 3, URL: "http://h:3", Role: RoleLeaving},
+		require.Equal(t, []api.Member{
+			{ID: 1, URL: "http://h:1", Role: api.RoleVoter},
+			{ID: 2, URL: "http://h:2", Role: api.RoleVoter},
+			{ID: 3, URL: "http://h:3", Role: api.RoleLeaving},
 		}, b.Members())
 	})
 }
@@ -535,7 +536,7 @@ func TestMembershipRemovalOfLeaderHandsOverFirst(t *testing.T) {
 		target := uint64(0)
 		b.raft.transfer = func(_ context.Context, id uint64) error { target = id; return nil }
 		start := time.Now()
-		require.ErrorIs(t, b.RemoveMember(t.Context(), 1, Checked), raft.ErrNotLeader, "the new leader makes the change")
+		require.ErrorIs(t, b.RemoveMember(t.Context(), 1, api.Checked), raft.ErrNotLeader, "the new leader makes the change")
 		require.Equal(t, graceTicks*b.cfg.TickInterval, time.Since(start))
 		require.EqualValues(t, 3, target)
 		require.Empty(t, *changes)

@@ -8,10 +8,11 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/raftexample/api"
 )
 
 // Members returns the configuration that this member has applied, sorted by id.
-func (n *Node) Members() []Member {
+func (n *Node) Members() []api.Member {
 	conf := n.cfg.Machine.ConfState()
 	urls := map[uint64]string{}
 	if stored, err := n.cfg.Machine.Members(); err == nil {
@@ -21,18 +22,18 @@ func (n *Node) Members() []Member {
 	} else {
 		n.log.Warn("cannot read the members' peer URLs", "err", err)
 	}
-	members := []Member{}
-	add := func(ids []uint64, role Role) {
+	members := []api.Member{}
+	add := func(ids []uint64, role api.Role) {
 		for _, id := range ids {
 			if _, ok := find(members, id); !ok {
-				members = append(members, Member{ID: id, URL: urls[id], Role: role})
+				members = append(members, api.Member{ID: id, URL: urls[id], Role: role})
 			}
 		}
 	}
-	add(conf.GetVoters(), RoleVoter)
-	add(conf.GetLearners(), RoleLearner)
-	add(conf.GetVotersOutgoing(), RoleLeaving)
-	slices.SortFunc(members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
+	add(conf.GetVoters(), api.RoleVoter)
+	add(conf.GetLearners(), api.RoleLearner)
+	add(conf.GetVotersOutgoing(), api.RoleLeaving)
+	slices.SortFunc(members, func(a, b api.Member) int { return cmp.Compare(a.ID, b.ID) })
 	return members
 }
 
@@ -87,9 +88,9 @@ func (n *Node) Health() error {
 }
 
 // Status returns this member's own state.
-func (n *Node) Status() Status {
+func (n *Node) Status() api.Status {
 	st := n.raft.Status()
-	s := Status{
+	s := api.Status{
 		ID:         n.cfg.ID,
 		Role:       st.RaftState.String(),
 		Term:       st.Term,
@@ -107,7 +108,7 @@ func (n *Node) Status() Status {
 		if p.ID == n.cfg.ID {
 			continue
 		}
-		s.Peers = append(s.Peers, PeerProgress{
+		s.Peers = append(s.Peers, api.PeerProgress{
 			ID: p.ID, Match: p.Match, Next: p.Next, State: p.State.String(), Active: p.RecentActive,
 			Inflight: p.Inflight, InflightBytes: p.InflightBytes, RoundTrip: n.trips.roundTrip(p.ID).Seconds(),
 		})

@@ -6,28 +6,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-
-	"github.com/raft/raft/raftexample/api"
 )
-
-// Role is the role of a member in the configuration.
-type Role = api.Role
-
-// The roles in the configuration.
-const (
-	RoleVoter   = api.RoleVoter
-	RoleLearner = api.RoleLearner
-	RoleLeaving = api.RoleLeaving
-)
-
-// Member is one member of the cluster.
-type Member = api.Member
-
-// Status is the state of a member, as the member itself knows it.
-type Status = api.Status
-
-// PeerProgress is the leader's view of one member.
-type PeerProgress = api.PeerProgress
 
 // CheckPeerURL checks that raw is a valid URL for peers: http or https, a host, a port, and
 // nothing else. An error matches ErrInvalid.

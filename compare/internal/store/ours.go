@@ -5,10 +5,9 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/client"
-	"github.com/raft/raft/raftexample/kvstore"
 	"github.com/raft/raft/raftexample/member"
-	"github.com/raft/raft/raftexample/raftnode"
 )
 
 type ours struct {
@@ -39,9 +38,9 @@ func startOurs(dir string, clients int) (cluster, error) {
 
 // Ours starts a member of raftexample.
 func (Server) Ours(cfg Config, leads *bool) error {
-	var all []raftnode.Member
+	var all []api.Member
 	for i, address := range cfg.Peers {
-		all = append(all, raftnode.Member{ID: uint64(i + 1), URL: "http://" + address})
+		all = append(all, api.Member{ID: uint64(i + 1), URL: "http://" + address})
 	}
 	id := all[cfg.Index].ID
 	m, err := member.Start(context.Background(), member.Config{
@@ -56,7 +55,7 @@ func (Server) Ours(cfg Config, leads *bool) error {
 }
 
 func (c *ours) put(ctx context.Context, i int, key string, value []byte) error {
-	_, err := c.clients[i%len(c.clients)].Put(ctx, key, value, kvstore.Condition{})
+	_, err := c.clients[i%len(c.clients)].Put(ctx, key, value, api.Condition{})
 	return err
 }
 
@@ -70,7 +69,7 @@ func (c *ours) each(ctx context.Context, visit func(value []byte)) error {
 	if err != nil {
 		return err
 	}
-	return lister.List(ctx, "", true, func(item kvstore.Item) error {
+	return lister.List(ctx, "", true, func(item api.Item) error {
 		visit(item.Data)
 		return nil
 	})
