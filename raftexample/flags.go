@@ -65,12 +65,11 @@ func parse(args []string) (options, error) {
 	return o, o.check(set.Args(), given)
 }
 
-// lines trims line breaks and byte-order marks from each argument. An argument that comes from a
-// Windows file may have them.
+// lines trims line breaks from each argument. An argument that comes from a Windows file may have them.
 func lines(args []string) []string {
 	clean := make([]string, len(args))
 	for i, arg := range args {
-		clean[i] = strings.Trim(arg, "\r\n\ufeff")
+		clean[i] = strings.Trim(arg, "\r\n")
 	}
 	return clean
 }

@@ -16,7 +16,6 @@
 //	client    sends requests to a cluster
 //	api       defines the requests and answers, for client and httpapi
 //	certs     makes and checks certificates
-//	textfile  reads text files as editors save them
 //	metrics   serves metrics for Prometheus
 //	logqueue  writes log lines without making the caller wait
 //	version   names the version of the program

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/saved"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/internal/must"
@@ -155,19 +156,19 @@ func TestBatchErrorLeavesOtherOperations(t *testing.T) {
 
 func TestBatchUselessFieldsAreRefused(t *testing.T) {
 	for op, says := range map[string]string{
-		`{"op":"put","key":"ü","value":""}`:                              "percent-encoded",
-		`{"op":"put","key":"\ud800","value":""}`:                         "percent-encoded",
-		"{\"op\":\"get\",\"key\":\"\xff\"}":                              "percent-encoded",
-		`{"op":"get","key":"%zz"}`:                                       "malformed key",
-		`{"op":"get","key":"\\\"%zz\\"}`:                                 "malformed key",
-		`{"op":"put","key":"a","value":"","if_match":""}`:                "if_match is empty",
-		`{"op":"put","key":"a","value":"","if_none_match":""}`:           "if_none_match is empty",
-		`{"op":"put","key":"a","value":"","idempotency_key":""}`:         "idempotency_key is empty",
-		"{\"op\":\"delete\",\"key\":\"a\",\"idempotency_key\":\"\xff\"}": "ASCII",
-		`{"op":"delete","key":"a","if_match":"\"7\""}`:                   "a revision",
-		`{"op":"delete","key":"a","if_match":"-1"}`:                      "a revision",
-		`{"op":"delete","key":"a","if_match":"0"}`:                       "a revision",
-		`{"op":"delete","key":"a","if_match":"\"*\""}`:                   "a revision",
+		`{"op":"put","key":"ü","value":""}`:                      "percent-encoded",
+		`{"op":"put","key":"\ud800","value":""}`:                 "percent-encoded",
+		`{"op":"get","key":"ä"}`:                                 "percent-encoded",
+		`{"op":"get","key":"%zz"}`:                               "malformed key",
+		`{"op":"get","key":"\\\"%zz\\"}`:                         "malformed key",
+		`{"op":"put","key":"a","value":"","if_match":""}`:        "if_match is empty",
+		`{"op":"put","key":"a","value":"","if_none_match":""}`:   "if_none_match is empty",
+		`{"op":"put","key":"a","value":"","idempotency_key":""}`: "idempotency_key is empty",
+		`{"op":"delete","key":"a","idempotency_key":"ä"}`:        "ASCII",
+		`{"op":"delete","key":"a","if_match":"\"7\""}`:           "a revision",
+		`{"op":"delete","key":"a","if_match":"-1"}`:              "a revision",
+		`{"op":"delete","key":"a","if_match":"0"}`:               "a revision",
+		`{"op":"delete","key":"a","if_match":"\"*\""}`:           "a revision",
 	} {
 		store := stocked()
 		result := postBatch(t, httpapi.New(store, httpapi.Options{}), op)[0]
@@ -284,21 +285,21 @@ func TestBatchMetrics(t *testing.T) {
 }
 
 func TestBatchEncodings(t *testing.T) {
-	const batch = "{\"ops\": [\r\n  {\"op\": \"put\", \"key\": \"a\", \"value\": \"dg==\"}\r\n]}\r\n"
+	const batch = "{\"ops\": [\n  {\"op\": \"put\", \"key\": \"a\", \"value\": \"dg==\"}\n]}\n"
 	utf16 := strings.Join(strings.Split(batch, ""), "\x00") + "\x00"
-	for name, body := range map[string]string{
-		"with the line ends of Windows": batch,
-		"with a byte-order mark":        "\uFEFF" + batch,
-		"in UTF-16":                     "\xFF\xFE" + utf16,
-	} {
+	for name, body := range saved.Forms(batch) {
 		store := newFakeStore()
 		w := request(t, httpapi.New(store, httpapi.Options{}), "POST", "/batch", body)
 		require.Equal(t, 200, w.Code, "%s: %s", name, w.Body)
 		require.Equal(t, "v", store.data["a"], name)
 	}
-	w := request(t, httpapi.New(newFakeStore(), httpapi.Options{}), "POST", "/batch", utf16)
-	require.Equal(t, 400, w.Code)
-	require.Contains(t, errorIn(t, w.Body.String()), "not valid UTF-8 text")
+	for _, body := range []string{utf16, strings.Replace(batch, `"a"`, "\"\xe4\"", 1)} { // without a mark, and in Latin-1
+		store := newFakeStore()
+		w := request(t, httpapi.New(store, httpapi.Options{}), "POST", "/batch", body)
+		require.Equal(t, 400, w.Code)
+		require.Contains(t, errorIn(t, w.Body.String()), "not valid UTF-8 text")
+		require.Empty(t, store.commands)
+	}
 }
 
 func gets(keys ...string) []string {

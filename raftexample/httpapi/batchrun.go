@@ -6,10 +6,9 @@ import (
 	"net/http"
 	"sync"
 	"time"
-	"unicode/utf8"
 
+	"github.com/raft/raft/internal/textfile"
 	"github.com/raft/raft/raftexample/api"
-	"github.com/raft/raft/raftexample/textfile"
 )
 
 func (h *Handler) postBatch(ctx context.Context, w http.ResponseWriter, r *http.Request) error {
@@ -85,13 +84,11 @@ func (b *batch) decode(body []byte) error {
 	if err != nil {
 		return err
 	}
-	// A batch in plain UTF-8 begins with two ASCII characters. A zero or a non-ASCII byte there
-	// means UTF-16 or a byte-order mark.
-	if len(body) > 1 && (body[0] == 0 || body[1] == 0 || body[0] >= utf8.RuneSelf) {
-		if body, err = textfile.Decode(body); err != nil {
-			return errorf(http.StatusBadRequest, "invalid batch request: %v", err)
-		}
+	text, err := textfile.ReadFrom("invalid batch request", bytes.NewReader(body), api.MaxBatchBytes)
+	if err != nil {
+		return errorf(http.StatusBadRequest, "%v", err)
 	}
+	body = []byte(text)
 	if b.ops, err = decodeBatch(body); err != nil {
 		return errorf(http.StatusBadRequest, "%v%s", err, syntaxFault(body))
 	}

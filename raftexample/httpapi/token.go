@@ -10,8 +10,8 @@ import (
 	"unicode"
 
 	"github.com/raft/raft/internal/access"
+	"github.com/raft/raft/internal/textfile"
 	"github.com/raft/raft/raftexample/api"
-	"github.com/raft/raft/raftexample/textfile"
 )
 
 const minTokenBytes = 16
@@ -46,13 +46,14 @@ func OpenToken(path string, log *slog.Logger) (*Token, error) {
 // ReadTokens returns the tokens in the file. It does not check the length of a token. A client
 // should send the first token.
 func ReadTokens(path string) ([]string, error) {
-	text, err := textfile.Read(path)
+	text, err := textfile.Read(path, textfile.Small)
 	if err != nil {
 		return nil, err
 	}
+	text = textfile.UnifyLineEnds(text)
 	var tokens []string
-	several := strings.Contains(strings.TrimSpace(string(text)), "\n")
-	for i, line := range strings.Split(string(text), "\n") {
+	several := strings.Contains(strings.TrimSpace(text), "\n")
+	for i, line := range strings.Split(text, "\n") {
 		token := strings.TrimSpace(line)
 		switch {
 		case token == "":
