@@ -8,11 +8,10 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
-	"github.com/raft/raft/internal/oserr"
+	"github.com/raft/raft/internal/wholefile"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/kvstore"
@@ -107,19 +106,12 @@ func writeBackup(path string, fill func(io.Writer) error) (kvstore.Backup, error
 	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
 		return kvstore.Backup{}, errors.Join(err, usagef("%s already exists", path))
 	}
-	partial := path + ".partial"
-	f, err := os.OpenFile(partial, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return kvstore.Backup{}, err
-	}
-	backup, err := fillAndCheck(f, fill)
-	if err := errors.Join(err, f.Close()); err != nil {
-		return kvstore.Backup{}, errors.Join(err, os.Remove(partial))
-	}
-	if err := oserr.RetryInUse(func() error { return os.Rename(partial, path) }); err != nil {
-		return kvstore.Backup{}, err
-	}
-	return backup, member.SyncDir(filepath.Dir(path))
+	var backup kvstore.Backup
+	err := wholefile.Write(path, 0o600, func(f io.Writer) (err error) {
+		backup, err = fillAndCheck(f.(*os.File), fill)
+		return err
+	})
+	return backup, err
 }
 
 func fillAndCheck(f *os.File, fill func(io.Writer) error) (kvstore.Backup, error) {
@@ -127,7 +119,7 @@ func fillAndCheck(f *os.File, fill func(io.Writer) error) (kvstore.Backup, error
 	if err := fill(w); err != nil {
 		return kvstore.Backup{}, err
 	}
-	if err := errors.Join(w.Flush(), f.Sync()); err != nil {
+	if err := w.Flush(); err != nil {
 		return kvstore.Backup{}, err
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {

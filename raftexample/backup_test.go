@@ -195,7 +195,7 @@ func TestBackupMisuse(t *testing.T) {
 		require.NotContains(t, errs, "before the next attempt", "a refused restore creates no files: %s", tt.args)
 	}
 	require.NoFileExists(t, dir+"/out")
-	require.NoFileExists(t, dir+"/out.partial")
+	require.Empty(t, must.Do(filepath.Glob(dir+"/*.partial")))
 
 	cut := filepath.Join(dir, "cut")
 	begun := must.Do(io.ReadAll(kvstore.NewBackup("old", strings.NewReader("and no more"))))

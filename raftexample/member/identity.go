@@ -11,10 +11,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/raft/raft/internal/oserr"
+	"github.com/raft/raft/internal/wholefile"
 	"github.com/raft/raft/raftexample/raftnode"
 	"github.com/raft/raft/raftexample/storage"
-	"github.com/raft/raft/raftlog"
 )
 
 // identityFile is the file in a data directory that says which member the directory belongs to.
@@ -170,24 +169,8 @@ func (me identity) write(dir string) error {
 	if err := storage.MkdirAll(dir); err != nil {
 		return err
 	}
-	path := filepath.Join(dir, identityFile)
-	if err := writeSynced(path+".new", data); err != nil {
+	return wholefile.Write(filepath.Join(dir, identityFile), 0o600, func(w io.Writer) error {
+		_, err := w.Write(data)
 		return err
-	}
-	if err := oserr.RetryInUse(func() error { return os.Rename(path+".new", path) }); err != nil {
-		return err
-	}
-	return SyncDir(dir)
+	})
 }
-
-func writeSynced(path string, data []byte) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	return errors.Join(err, f.Sync(), f.Close())
-}
-
-// SyncDir syncs a directory, so that its files still exist after a crash.
-func SyncDir(dir string) error { return raftlog.OS().SyncDir(dir) }
