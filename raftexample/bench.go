@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/cmdline"
 	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/client"
@@ -41,7 +42,7 @@ func benchCommand(set *flag.FlagSet) task {
 	set.IntVar(&b.clients, "clients", 16, "")
 	set.IntVar(&b.share, "share", 1, "")
 	set.IntVar(&b.gather, "gather", 128, "")
-	durationVar(set, &b.duration, "duration", 10*time.Second)
+	cmdline.DurationVar(set, &b.duration, "duration", 10*time.Second)
 	set.IntVar(&b.reads, "reads", 0, "")
 	set.IntVar(&b.size, "size", 100, "")
 	set.IntVar(&b.keys, "keys", 1000, "")

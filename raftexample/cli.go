@@ -153,7 +153,7 @@ func remoteFlagsWith(set *flag.FlagSet, endpoints ...string) *remote {
 		r.endpoints.items = named
 	}
 	set.Func("endpoints", "", r.endpoints.Set)
-	durationVar(set, &r.timeout, "timeout", 10*time.Second)
+	cmdline.DurationVar(set, &r.timeout, "timeout", 10*time.Second)
 	set.StringVar(&r.files.CA, "ca", os.Getenv(caVariable), "")
 	set.StringVar(&r.files.Cert, "cert", os.Getenv(certVariable), "")
 	set.StringVar(&r.files.Key, "key", os.Getenv(keyVariable), "")

@@ -185,7 +185,7 @@ func TestCommandMisuse(t *testing.T) {
 		{"bench --share 0", "--share"}, {"bench --gather 0", "--gather"}, {"bench --gather 1025", "1 to 1024"},
 		{"put a b --if-revision 0", "--create"}, {"del a --if-revision 0", "no key has"}, {"put a b --if-revision x", "a revision"},
 		{"get a --endpoints ftp://h:1", "endpoint"}, {"get a --cert c.pem", "must be given together"}, {"get a --timeout 0s", "positive"}, {"get a --unknown", "unknown"},
-		{"get a --timeout 5", "a unit, such as 5s"}, {"put neg -5", "put -- before"}, {"members add 4 10.0.0.1:1", "must begin with http://"},
+		{"get a --timeout 5", "a duration, such as 90s"}, {"put neg -5", "put -- before"}, {"members add 4 10.0.0.1:1", "must begin with http://"},
 		{"restore x --cluster-name y --url 10.0.0.1:1", "must begin with http://"},
 		{"certs", "no certificate to make"}, {"certs --client a b", "unexpected"}, {"certs --client a --days 0", "--days"},
 		{"certs --client a/b", "invalid client name"}, {"certs --cluster 1=http://", "host and port"}, {"certs --cluster 1=http://%", "peer URL"},

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raft/raft/internal/cmdline"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/member"
 )
@@ -50,8 +51,8 @@ func parse(args []string) (options, error) {
 	set.Uint64Var(&m.SnapshotEntries, "snapshot-entries", 0, "")
 	set.Uint64Var(&m.SnapshotBytes, "snapshot-bytes", 0, "")
 	set.Uint64Var(&m.DiskReserve, "disk-reserve", 64<<20, "")
-	durationVar(set, &m.RequestTimeout, "request-timeout", 5*time.Second)
-	durationVar(set, &m.TickInterval, "tick", 100*time.Millisecond)
+	cmdline.DurationVar(set, &m.RequestTimeout, "request-timeout", 5*time.Second)
+	cmdline.DurationVar(set, &m.TickInterval, "tick", 100*time.Millisecond)
 	set.TextVar(&o.level, "log-level", slog.LevelInfo, "")
 	set.Func("log-format", "", o.format.Set)
 	set.BoolVar(&m.Profiling, "pprof", false, "")
@@ -123,17 +124,6 @@ func (o *options) members() []member.Config {
 		all = append(all, cfg)
 	}
 	return all
-}
-
-// durationVar is like FlagSet.DurationVar, but has a clearer error if the unit is missing.
-func durationVar(set *flag.FlagSet, p *time.Duration, name string, value time.Duration) {
-	*p = value
-	set.Func(name, "", func(text string) (err error) {
-		if *p, err = time.ParseDuration(text); err != nil {
-			return errors.New("a duration needs a number and a unit, such as 5s or 100ms")
-		}
-		return nil
-	})
 }
 
 // formatFlag is the format of the log: text or json.

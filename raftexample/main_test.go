@@ -337,7 +337,7 @@ func TestFlagMisuse(t *testing.T) {
 		{"--cluster =http://h:1", "form"},
 		{"--cluster 0=http://h:1", "form"},
 		{"--id 1 --cluster 1=10.0.0.1:1", "must begin with http://"},
-		{"--tick 100", "a unit"},
+		{"--tick 100", "a duration, such as 90s"},
 		{"--join", "--id and --cluster"},
 		{"--listen-client 127.0.0.1:1", "--id and --cluster"},
 		{"--tick 0s", "positive"},
