@@ -17,7 +17,6 @@
 //	api       defines the requests and answers, for client and httpapi
 //	certs     makes and checks certificates
 //	metrics   serves metrics for Prometheus
-//	logqueue  writes log lines without making the caller wait
 //	version   names the version of the program
 //	chaos     tests a cluster of real processes with faults
 package main
@@ -40,7 +39,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/raft/raft/raftexample/logqueue"
+	"github.com/raft/raft/internal/logqueue"
 	"github.com/raft/raft/raftexample/member"
 	"github.com/raft/raft/raftexample/raftnode"
 	"github.com/raft/raft/raftexample/storage"
@@ -92,9 +91,11 @@ func serve(ctx context.Context, opts options, stdout, stderr io.Writer) int {
 		stderr = ownStderr()
 		signal.Ignore(syscall.SIGPIPE) // members go on if the reader of the log ends
 	}
-	log := openLog(stderr, opts)
-	defer log.Close(lastLines)
-	err := serveMembers(ctx, opts, stdout, log)
+	lines := logqueue.New(newLogger(stderr, slog.LevelWarn, opts.format), 0) // members never wait for the reader of the log
+	defer lines.Flush()
+	log := lines.Writer(stderr)
+	opts.member.LogDropped = lines.Lost
+	err := serveMembers(ctx, opts, stdout, newLogger(log, opts.level, opts.format))
 	if err == nil {
 		return 0
 	}
@@ -107,13 +108,11 @@ func serve(ctx context.Context, opts options, stdout, stderr io.Writer) int {
 
 // serveMembers runs members until ctx ends or they have stopped. It returns the error of a
 // failed start or a failed member.
-func serveMembers(ctx context.Context, opts options, stdout io.Writer, log *logqueue.Writer) error {
-	logger := newLogger(log, opts.level, opts.format)
+func serveMembers(ctx context.Context, opts options, stdout io.Writer, logger *slog.Logger) error {
 	limitMemory(len(opts.members()))
 	hangUps := catchHangUps()
 	ctx, stop := hangUps.untilClosed(ctx)
 	defer stop()
-	opts.member.LogDropped = log.Dropped
 	members, err := start(ctx, opts.members(), logger)
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 		logger.Info("stopped before startup had finished", "why", err)
@@ -131,9 +130,9 @@ func serveMembers(ctx context.Context, opts options, stdout io.Writer, log *logq
 	running, cancel := context.WithCancel(ctx)
 	var beside sync.WaitGroup
 	if opts.greets(stdout) {
-		greeting := logqueue.New(stdout, nil)
-		defer greeting.Close(lastLines)
-		beside.Go(func() { greet(running, members, opts, greeting) })
+		greeting := logqueue.New(logger, 0)
+		defer greeting.Flush()
+		beside.Go(func() { greet(running, members, opts, greeting.Writer(stdout)) })
 	}
 	beside.Go(func() { hangUps.reload(running, members, logger) })
 	err = wait(ctx, members, logger)

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/raft/raft/raftexample/logqueue"
+	"github.com/raft/raft/internal/logqueue"
 	"github.com/raft/raft/raftexample/member"
 )
 
@@ -29,9 +29,8 @@ func untilInterrupted() (context.Context, context.CancelFunc) {
 		for first := time.Now(); time.Since(first) < sameSignal; {
 			<-signals
 		}
-		last := logqueue.New(os.Stderr, nil)
+		last := logqueue.New(slog.Default(), sameSignal).Writer(os.Stderr) // the reader may have stalled
 		_, _ = fmt.Fprintln(last, "raftexample: received a second signal, exiting at once")
-		last.Flush(sameSignal)
 		os.Exit(1)
 	}()
 	return ctx, stop

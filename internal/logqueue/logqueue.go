@@ -5,9 +5,12 @@
 package logqueue
 
 import (
+	"bytes"
 	"context"
+	"io"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -21,9 +24,10 @@ const (
 type Queue struct {
 	logger   *slog.Logger
 	patience time.Duration
+	lost     atomic.Uint64
 
 	mu      sync.Mutex
-	lines   []func()
+	lines   []func() error
 	drained chan struct{} // closed when no line is left; nil if none waits
 	late    bool          // a caller has given up waiting
 	dropped int
@@ -39,12 +43,19 @@ func (q *Queue) Logger() *slog.Logger {
 	return slog.New(queuedHandler{Handler: q.logger.Handler(), queue: q})
 }
 
-func (q *Queue) add(write func()) {
+// Writer returns a writer whose lines pass through the queue to w. Its Write never fails.
+func (q *Queue) Writer(w io.Writer) io.Writer { return queuedWriter{to: w, queue: q} }
+
+// Lost returns how many lines were dropped, or could not be written.
+func (q *Queue) Lost() uint64 { return q.lost.Load() }
+
+func (q *Queue) add(write func() error) {
 	q.mu.Lock()
 	if len(q.lines) < mostLines {
 		q.lines = append(q.lines, write)
 	} else {
 		q.dropped++
+		q.lost.Add(1)
 	}
 	if q.drained == nil {
 		q.drained = make(chan struct{})
@@ -77,7 +88,9 @@ func (q *Queue) drain() {
 		}
 		q.mu.Unlock()
 		for _, write := range lines {
-			write()
+			if write() != nil {
+				q.lost.Add(1)
+			}
 		}
 		if dropped > 0 {
 			q.logger.Warn("dropped logging output, because the logger was too slow", "lines", dropped)
@@ -99,6 +112,21 @@ func (q *Queue) Flush() {
 	}
 }
 
+type queuedWriter struct {
+	to    io.Writer
+	queue *Queue
+}
+
+// Write implements io.Writer.
+func (w queuedWriter) Write(line []byte) (int, error) {
+	line = bytes.Clone(line)
+	w.queue.add(func() error {
+		_, err := w.to.Write(line)
+		return err
+	})
+	return len(line), nil
+}
+
 type queuedHandler struct {
 	slog.Handler
 	queue *Queue
@@ -107,7 +135,7 @@ type queuedHandler struct {
 // Handle implements slog.Handler.
 func (h queuedHandler) Handle(ctx context.Context, r slog.Record) error {
 	r = r.Clone()
-	h.queue.add(func() { _ = h.Handler.Handle(ctx, r) }) // a slog.Logger ignores this error, too
+	h.queue.add(func() error { return h.Handler.Handle(ctx, r) })
 	return nil
 }
 

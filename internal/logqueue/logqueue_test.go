@@ -2,6 +2,8 @@ package logqueue
 
 import (
 	"bytes"
+	"errors"
+	"io"
 	"log/slog"
 	"strings"
 	"testing"
@@ -17,7 +19,10 @@ func TestQueueIsBoundedAndKeepsTheOrder(t *testing.T) {
 		var text bytes.Buffer
 		q := New(slog.New(slog.NewTextHandler(&text, nil)), time.Millisecond)
 		logger, blocked, began := q.Logger().With("member", 1), make(chan struct{}), time.Now()
-		q.add(func() { <-blocked })
+		q.add(func() error {
+			<-blocked
+			return nil
+		})
 		for n := range mostLines + 7 {
 			logger.Info("line", "n", n)
 		}
@@ -30,5 +35,25 @@ func TestQueueIsBoundedAndKeepsTheOrder(t *testing.T) {
 		assert.Len(t, lines, mostLines+1)
 		assert.Contains(t, lines[1234], "member=1 n=1234")
 		assert.Contains(t, lines[mostLines], "lines=7")
+		assert.EqualValues(t, 7, q.Lost())
+	})
+}
+
+func TestWriterNeverWaitsAndCountsFailures(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, began := New(slog.New(slog.DiscardHandler), 0), time.Now()
+		reader, pipe := io.Pipe()
+		line := []byte("a")
+		for range 3 {
+			_, err := q.Writer(pipe).Write(line)
+			assert.NoError(t, err)
+			line[0]++ // a handler reuses its buffer
+		}
+		assert.Zero(t, time.Since(began))
+		text, err := io.ReadAll(io.LimitReader(reader, 2))
+		assert.NoError(t, errors.Join(err, reader.Close()))
+		assert.Equal(t, "ab", string(text))
+		q.Flush()
+		assert.EqualValues(t, 1, q.Lost())
 	})
 }
