@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/cli"
+	"github.com/raft/raft/internal/cmdline"
 	"github.com/raft/raft/raftsql/archive"
 	"github.com/raft/raft/raftsql/internal/history"
 	"github.com/raft/raft/raftsql/tools/s3"
@@ -50,10 +51,7 @@ func (o *archiveOptions) define(set *flag.FlagSet) {
 		o.at, err = parseMoment(text, time.Now())
 		return err
 	})
-	set.Func("within", "list changes this `long` before and after --at (default 5m)", func(text string) (err error) {
-		o.within, err = parseSpan(text)
-		return err
-	})
+	set.Func("within", "list changes this `long` before and after --at (default 5m)", cmdline.PositiveDuration(&o.within))
 	set.StringVar(&o.chain, "chain", "", "use only the cluster history (chain or branch) with this `name`")
 	set.StringVar(&o.onlyTable, "table", "", "show only changes of the table with this `name`")
 }

@@ -64,6 +64,7 @@ func TestArchiveTimesCanBePastedBack(t *testing.T) {
 func TestArchiveMistakes(t *testing.T) {
 	withArchive(t, func(t *testing.T, u user) {
 		u.expect(2, "archive extract store x.db --at 2100-01-01", "in the future")
+		u.expect(2, "archive extract store x.db --at 2026030114", "in the future")
 		u.expect(2, "archive extract store x.db --at=", "write the time like") // a variable that was not set
 		u.expect(1, "archive extract store x.db --at 1990-01-01", "nearest recoverable time")
 		u.expect(1, "archive extract typo x.db", "name the directory")
@@ -72,8 +73,8 @@ func TestArchiveMistakes(t *testing.T) {
 		u.expect(2, "archive ls store", "list, check or extract")
 		u.expect(2, "archive list store --table notes", "need a time")
 		u.expect(0, "archive list store --at now --within 1s", "longer --within")
-		u.expect(0, "archive list store --at now --within 2d", "within 48h0m0s")
-		u.expect(2, "archive list store --at now --within 0d", "positive number")
+		u.expect(0, "archive list store --at now --within 48h", "within 48h0m0s")
+		u.expect(2, "archive list store --at now --within 0s", "positive number")
 		u.expect(2, "archive list store --at now --within 1M", "a unit")
 		requireOnly(t, "store")
 	})

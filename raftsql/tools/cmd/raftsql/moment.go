@@ -12,37 +12,38 @@ import (
 )
 
 const aboutTime = `TIME is like "2026-03-01 14:05", "yesterday 14:05:30", "5pm", "10m ago" or "now",
-in this computer's time zone, unless you append one: UTC, +01:00, Europe/Paris.
-RFC 3339, Unix seconds, and the times that "date" and this command print work too.
+in this computer's time zone, unless you append a word like UTC, +01:00 or Europe/Paris.
+RFC 3339, Unix seconds, and the times of "date", our commands and Go's log work too.
 
 `
 
 var errTime = errors.New(`write the time like "2026-03-01 14:05", 2026-03-01T14:05:00Z, "yesterday 14:05" or "10m ago"`)
 
+var (
+	// layoutsWithOffset are those of RFC 3339, also with a space, and of the names of backups.
+	layoutsWithOffset = []string{time.RFC3339, "2006-01-02 15:04:05Z07:00", "20060102T150405Z0700"}
+	// wallLayouts may be followed by a zone.
+	wallLayouts = []string{
+		time.DateOnly, time.DateTime, "2006-01-02 15:04", "2006-01-02 3PM", "2006-01-02 3:04PM",
+		// Package log prints this one.
+		"2006/01/02 15:04:05",
+		// The command date prints these, depending on its locale, and the last one with -R.
+		"Mon Jan 2 15:04:05 2006", "Mon Jan 2 3:04:05 PM 2006", "Mon 2 Jan 15:04:05 2006", "Mon 2 Jan 2006 3:04:05 PM",
+		"Mon, 2 Jan 2006 15:04:05",
+	}
+)
+
 // stamp writes a time as one word, from which parseMoment gets the same nanosecond.
 func stamp(t time.Time) string {
-	if _, offset := t.Zone(); !isZoneOffset(time.Duration(offset) * time.Second) {
+	if !hasUsualOffset(t) {
 		t = t.UTC()
 	}
 	return t.Format("2006-01-02T15:04:05.000000000Z07:00")
 }
 
-// parseMoment reads a time as people type it. `now` has their zone, and so has the result.
-func parseMoment(text string, now time.Time) (t time.Time, err error) {
-	text = strings.Trim(strings.Join(strings.Fields(text), " "), "\"'“”[]\ufeff ")
-	text = strings.TrimRight(text, ".,") // it was copied from a sentence
-	switch span, relative := strings.CutSuffix(strings.ToLower(text), "ago"); {
-	case relative && capitalM.MatchString(text):
-		err = errors.New(`the unit M could mean minutes or months: write it like "10m ago" or "30d ago"`)
-	case relative:
-		t, err = parseAgo(span, now)
-	case span == "now":
-		t = now
-	case unixTime.MatchString(text):
-		t, err = parseUnix(text)
-	default:
-		t, err = parseCalendar(text, now)
-	}
+// parseMoment reads a time in the forms of aboutTime. `now` has the user's zone, and so has the result.
+func parseMoment(text string, now time.Time) (time.Time, error) {
+	t, err := parseAnyYear(strings.Join(strings.Fields(text), " "), now)
 	const lastYear = 2261 // that UnixNano wholly covers
 	if err == nil && (t.Unix() < 0 || t.UTC().Year() > lastYear) {
 		err = errors.New("an archive has no such year: the year must be from 1970 to 2261")
@@ -50,114 +51,60 @@ func parseMoment(text string, now time.Time) (t time.Time, err error) {
 	return t.In(now.Location()), err
 }
 
-// unixTime matches seconds, and their thousandths, millionths or billionths.
-var unixTime = regexp.MustCompile(`^@?(\d{10})(?:\.(\d{1,9})|((?:\d{3}){0,3}))$`)
-
-func parseUnix(text string) (time.Time, error) {
-	if hour, err := time.Parse("2006010215", text); err == nil && hour.Year() >= 2000 {
-		return hour, fmt.Errorf("the number could be a date or Unix seconds: choose %q or @%s", hour.Format(time.DateTime), text)
+func parseAnyYear(text string, now time.Time) (time.Time, error) {
+	if text == "now" {
+		return now, nil
 	}
-	m := unixTime.FindStringSubmatch(text)
-	seconds, _ := strconv.ParseInt(m[1], 10, 64) // the pattern has checked both
-	fraction, _ := time.ParseDuration("0." + m[2] + m[3] + "s")
-	return time.Unix(seconds, int64(fraction)), nil
+	if span, relative := strings.CutSuffix(text, " ago"); relative {
+		d, err := time.ParseDuration(span)
+		if err != nil || d < 0 {
+			return now, errors.New(`write the time like "90s ago", "10m ago" or "48h ago"`)
+		}
+		return now.Add(-d), nil
+	}
+	// Other numbers are more likely a date or an hour, such as 20260301 or 1405.
+	if seconds, err := strconv.ParseInt(text, 10, 64); err == nil && 1e9 <= seconds && seconds < 1e10 {
+		return time.Unix(seconds, 0), nil
+	}
+	if t, ok := parseWithOffset(layoutsWithOffset, strings.ToUpper(text)); ok {
+		return t, nil
+	}
+	return parseWall(text, now)
 }
 
-var (
-	capitalM  = regexp.MustCompile(`\d ?M\b`)
-	amount    = regexp.MustCompile(`^ ?(\d*\.?\d+) ?([a-z]+) ?`)
-	timeUnits = map[time.Duration][]string{
-		time.Millisecond:   {"ms"},
-		time.Second:        {"s", "sec", "secs", "second", "seconds"},
-		time.Minute:        {"m", "min", "mins", "minute", "minutes"},
-		time.Hour:          {"h", "hr", "hrs", "hour", "hours"},
-		24 * time.Hour:     {"d", "day", "days"},
-		7 * 24 * time.Hour: {"w", "week", "weeks"},
-	}
-)
-
-func unitOf(name string) float64 {
-	for unit, names := range timeUnits {
-		if slices.Contains(names, name) {
-			return float64(unit)
+// parseWithOffset refuses an offset that no zone has, since it is rather the end of a range, as in "14:05 -14:10".
+func parseWithOffset(layouts []string, text string) (_ time.Time, ok bool) {
+	for _, layout := range layouts {
+		if t, err := time.Parse(layout, text); err == nil {
+			return t, hasUsualOffset(t)
 		}
 	}
-	return 0
+	return time.Time{}, false
 }
 
-func parseAgo(span string, t time.Time) (time.Time, error) {
-	if article, rest, _ := strings.Cut(span, " "); article == "a" || article == "an" {
-		span = "1 " + rest
-	}
-	for {
-		m := amount.FindStringSubmatch(span)
-		if m == nil || unitOf(m[2]) == 0 {
-			return t, errTime
-		}
-		n, _ := strconv.ParseFloat(m[1], 64) // too many digits give infinity
-		const longestSpan = 1 << 62
-		t = t.Add(-time.Duration(min(n*unitOf(m[2]), longestSpan)))
-		span = span[len(m[0]):]
-		if span == "" {
-			return t, nil
-		}
-	}
+// fractionalZones are the offsets in use that are no whole hours.
+var fractionalZones = []float64{-9.5, -3.5, -2.5, 3.5, 4.5, 5.5, 5.75, 6.5, 8.75, 9.5, 10.5, 12.75, 13.75}
+
+func hasUsualOffset(t time.Time) bool {
+	_, seconds := t.Zone()
+	hours := float64(seconds) / 3600
+	return seconds%3600 == 0 && -12 <= hours && hours <= 14 || slices.Contains(fractionalZones, hours)
 }
 
-// parseSpan reads a length of time, in the units that work before "ago" and in those of Go.
-func parseSpan(text string) (time.Duration, error) {
-	span, err := time.ParseDuration(text)
-	if err != nil {
-		var start, end time.Time
-		start, err = parseAgo(text, end)
-		span = end.Sub(start)
+// withZone matches a time whose last word is a zone. The command date prints the year after it.
+var withZone = regexp.MustCompile(`^(.+) ([A-Za-z][\w/+-]*|[+-][\d:]+)( \d{4})?$`)
+
+// parseWall reads what the clocks of a zone show. time.ParseInLocation would guess if they show it twice or never, and
+// would take an unknown abbreviation for UTC.
+func parseWall(text string, now time.Time) (time.Time, error) {
+	var name string
+	if m := withZone.FindStringSubmatch(text); m != nil {
+		text, name = m[1]+m[3], m[2]
 	}
-	if err != nil || span <= 0 {
-		return 0, errors.New("the duration must be a positive number with a unit, such as 90s, 5m or 2d")
-	}
-	return span, nil
-}
-
-const dayPattern = `(\d{4}[-/]\d\d?[-/]\d\d?|today|yesterday)`
-
-// calendar matches a day, a time of day and a zone. Go prints the name of a zone after its offset.
-var calendar = regexp.MustCompile(`(?i)^` + dayPattern + `?` +
-	`(?:[T ]?(\d\d?:\d\d)(:\d\d(?:[.,]\d{1,9})?)?(?: ?([AP]M)\b)?)?` +
-	` ?(?:(?:UTC|GMT)?([+-](?:[01]\d|2[0-3]|\d\b)):?([0-5]\d)?(?: [A-Z]{3,5}| [+-]\d+)?|([A-Z][\w/+-]*))?$`)
-
-func parseCalendar(text string, now time.Time) (time.Time, error) {
-	weekday, text := cutWeekday(text)
-	text, err := respell(text, now)
+	zone, abbreviation := findZone(name, now.Location())
+	wall, err := readClock(strings.ToUpper(text), now.In(zone))
 	if err != nil {
 		return now, err
-	}
-	m := calendar.FindStringSubmatch(text)
-	if m == nil || m[1]+m[2] == "" {
-		return now, errTime
-	}
-	err = checkOffset(text, offsetOf(m[5], m[6]))
-	if err != nil {
-		return now, err
-	}
-	day := strings.ToLower(m[1])
-	clock := cmp.Or(m[2], "0:00") + cmp.Or(m[3], ":00")
-	half := strings.ToUpper(m[4]) // AM or PM
-	zone, abbreviation := findZone(m[5], m[6], m[7], now.Location())
-	daysBack := map[string]int{"": 0, "today": 0, "yesterday": 1}
-	if back, named := daysBack[day]; named {
-		year, month, today := now.In(zone).Date()
-		day = time.Date(year, month, today-back, 0, 0, 0, 0, time.UTC).Format(time.DateOnly)
-	}
-	layout := "2006-1-2 15:04:05"
-	if half != "" {
-		layout = "2006-1-2 3:04:05PM"
-	}
-	wall, err := time.Parse(layout, strings.ReplaceAll(day, "/", "-")+" "+clock+half)
-	if err != nil {
-		return now, fmt.Errorf("there is no such day or hour: %w", errTime)
-	}
-	if weekday != "" && (m[1] == "" || !strings.EqualFold(weekday, wall.Format("Mon"))) {
-		return now, fmt.Errorf("a weekday must be followed by a date that falls on that weekday: %w", errTime)
 	}
 	switch found := instants(wall, zone, abbreviation); {
 	case len(found) == 1:
@@ -166,26 +113,51 @@ func parseCalendar(text string, now time.Time) (time.Time, error) {
 		return now, fmt.Errorf("that local time occurred twice, because the clocks were set back: "+
 			"choose %s or %s", found[0].Format(time.RFC3339Nano), found[1].Format(time.RFC3339Nano))
 	case abbreviation != "":
-		return now, fmt.Errorf("%q is not the zone abbreviation that this computer uses at that time: "+
-			"write the time zone like UTC, +01:00 or Europe/Paris", abbreviation)
+		return now, fmt.Errorf("%q is not the zone abbreviation that this computer uses at that time, nor another known zone: "+
+			`write the time like "2026-03-01 14:05 UTC", or with +01:00 or Europe/Paris`, abbreviation)
 	}
 	return now, errors.New("that local time does not exist, because the clocks were set forward and skipped it: " +
 		"choose another time, or add an offset like +01:00")
 }
 
 // findZone takes an unknown name for an abbreviation of the local zone. Elsewhere, one like CST has several meanings.
-func findZone(hours, minutes, name string, local *time.Location) (_ *time.Location, abbreviation string) {
-	switch {
-	case hours != "":
-		return time.FixedZone("", int(offsetOf(hours, minutes).Seconds())), ""
-	case slices.Contains([]string{"Z", "UTC", "GMT"}, strings.ToUpper(name)):
+func findZone(name string, local *time.Location) (_ *time.Location, abbreviation string) {
+	if t, ok := parseWithOffset([]string{"Z07:00", "Z0700", "Z07"}, name); ok {
+		_, offset := t.Zone()
+		return time.FixedZone("", offset), ""
+	}
+	if strings.EqualFold(name, "UTC") || name == "GMT" {
 		return time.UTC, ""
-	case strings.Contains(name, "/"):
+	}
+	if strings.Contains(name, "/") {
 		if zone, err := time.LoadLocation(name); err == nil {
 			return zone, ""
 		}
 	}
 	return local, name
+}
+
+// readClock parses text in upper case, as if it were in UTC. A time without a day is one of today.
+func readClock(text string, now time.Time) (time.Time, error) {
+	year, month, day := now.Date()
+	today := time.Date(year, month, day, 0, 0, 0, 0, time.UTC)
+	withDate := today.Format(time.DateOnly) + " " + strings.TrimPrefix(text, "TODAY ")
+	if clock, ok := strings.CutPrefix(text, "YESTERDAY "); ok {
+		withDate = today.AddDate(0, 0, -1).Format(time.DateOnly) + " " + clock
+	}
+	for _, layout := range wallLayouts {
+		for _, full := range []string{text, withDate} {
+			wall, err := time.Parse(layout, full)
+			if err != nil {
+				continue
+			}
+			if strings.HasPrefix(layout, "Mon") && !strings.EqualFold(full[:3], wall.Format("Mon")) {
+				return now, fmt.Errorf("that date falls on another weekday: %w", errTime)
+			}
+			return wall, nil
+		}
+	}
+	return now, fmt.Errorf("the form is unknown, or there is no such day or hour: %w", errTime)
 }
 
 // instants returns the times at which the clocks of a zone show what `wall` shows in UTC.
