@@ -40,7 +40,7 @@ func TestQueueIsBoundedAndKeepsTheOrder(t *testing.T) {
 }
 
 func TestWriterNeverWaitsAndCountsFailures(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	race.Bubble(t, func(t *testing.T) {
 		q, began := New(slog.New(slog.DiscardHandler), 0), time.Now()
 		reader, pipe := io.Pipe()
 		line := []byte("a")
