@@ -15,6 +15,18 @@ import (
 	"github.com/raft/raft/replica"
 )
 
+func TestPageOpensAMember(t *testing.T) {
+	cfg := replica.Config{ID: 1, Dir: t.TempDir(), Members: map[uint64]string{1: "127.0.0.1:0"}}
+	quiet(&cfg)
+	s := newStore()
+	m, err := open(t.Context(), cfg, s)
+	require.NoError(t, err)
+	defer m.Close()
+	_, err = set(t.Context(), m, "key", "value")
+	require.NoError(t, err)
+	assert.Equal(t, "value", s.get("key"))
+}
+
 func TestEmptyReadIsABarrier(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startReplica(t)
