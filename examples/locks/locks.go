@@ -21,7 +21,7 @@ type Command struct {
 	Name  string
 	Token uint64
 	TTL   time.Duration
-	Now   time.Time // the leader's clock, in the ticks before Locks.Measured is set
+	Now   time.Time // the leader's clock, in stored ticks from before Locks.Measured is set
 
 	Elapsed  time.Duration // the time that the leader has measured since its last tick
 	Deadline time.Time     // if not zero, the command is refused once Locks.Now is later
@@ -41,8 +41,7 @@ type Locks struct {
 	Answers map[string]Lease // by Command.ID
 	Now     time.Time        // the stored time; once Measured is set, it is no time of day
 	Last    uint64           // the highest token so far
-	// Measured records that all members have reached version 1. Member.Version cannot: it is 0 again
-	// after a restart while another member is down.
+	// Measured records that a tick with Elapsed was applied. Until then, Now may jump, so commands get no Deadline.
 	Measured bool `json:",omitzero"`
 
 	at replica.Position // of the current command; no part of the state

@@ -44,8 +44,8 @@ func (s service) keepTime(ctx context.Context) {
 	}
 }
 
-// tick waits, and proposes how long that took. It uses the time of day only while a member may run
-// version 0: one clock that is an hour ahead then stops the stored time for an hour.
+// tick waits, and proposes how long that took. With the time of day, one clock that is an hour ahead
+// would stop the stored time for an hour.
 func (s service) tick(lead context.Context) error {
 	start := time.Now()
 	select {
@@ -53,17 +53,7 @@ func (s service) tick(lead context.Context) error {
 	case <-lead.Done():
 		return lead.Err()
 	}
-	var measured bool
-	if err := s.member.ReadLocal(lead, func(l *Locks) { measured = l.Measured }); err != nil {
-		return err
-	}
-	c := Command{Op: "tick"}
-	if measured || s.member.Version() >= 1 {
-		c.Elapsed = time.Since(start)
-	} else {
-		c.Now = time.Now().UTC()
-	}
-	_, err := s.member.Do(lead, c)
+	_, err := s.member.Do(lead, Command{Op: "tick", Elapsed: time.Since(start)})
 	return err
 }
 

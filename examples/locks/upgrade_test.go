@@ -108,11 +108,9 @@ func (c mixed) acquire(id uint64, name string) {
 
 // check lets each of the members lead for a while. They must repeat all answers, and have the same state.
 func (c mixed) check(step string, ids ...uint64) {
-	var m replica.AnyMember
+	var m *replica.Member[*Locks, Command, uint64]
 	for _, id := range ids {
-		if m = c.present[id].member; c.former[id] != nil {
-			m = c.former[id]
-		}
+		m = c.present[id].member
 		c.acquire(id, step+c.Address(id))
 		require.NoError(c.t, m.Lead(c.soon(), id), step)
 		time.Sleep(time.Second)
@@ -136,63 +134,28 @@ func (c mixed) leaseExpires(id uint64, name string) bool {
 	return token != 0
 }
 
-func TestUpgradeWithAMemberDown(t *testing.T) {
+func TestUpgradeKeepsDataOfVersion0(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMixed(t)
-		c.Crash(3)
-		c.runPresent(1)
-		c.check("one upgraded", 1, 2)
-		c.runPresent(2)
-		c.check("two upgraded", 1, 2)
-		assert.True(t, c.leaseExpires(1, "by the time of day"))
-		c.runFormer(3)
-		c.check("the third is back", 1, 2, 3)
-
 		_, err := c.former[3].Do(c.soon(), formerCommand{Op: "tick", Now: time.Now().UTC().Add(5 * time.Minute)})
 		require.NoError(t, err)
-		assert.False(t, c.leaseExpires(1, "after a clock that was ahead"))
-		c.runPresent(3)
-		c.check("all upgraded", 1, 2, 3)
-		assert.True(t, c.leaseExpires(1, "by measured time"))
-
-		c.Crash(3)
+		for id := range uint64(3) {
+			c.stop(id + 1)
+		}
 		c.runPresent(1)
 		c.runPresent(2)
-		c.check("restarted", 1, 2)
-		require.Zero(t, c.present[1].member.Version())
-		assert.True(t, c.leaseExpires(1, "while the version is 0"))
+		c.check("one is down", 1, 2)
+		assert.True(t, c.leaseExpires(1, "after a clock that was ahead"))
+
+		require.NoError(t, c.openFormer(3))
+		require.Error(t, c.former[3].Read(c.soon(), func(*formerLocks) {}))
+		<-c.former[3].Done()
+		require.ErrorContains(t, c.former[3].Err(), "Elapsed", "a member that was forgotten stops")
 
 		c.runPresent(3)
 		c.runPresent(4)
 		require.NoError(t, c.present[1].member.Add(c.soon(), 4, c.Address(4)))
 		c.check("a new member", 1, 2, 3, 4)
 		require.Zero(t, c.present[4].member.Status().Snapshot, "it has replayed the whole log")
-	})
-}
-
-func TestRollbackWorksUntilAllMembersAreUpgraded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newMixed(t)
-		c.runPresent(1)
-		c.runPresent(2)
-		c.check("two upgraded", 1, 2, 3)
-		require.NoError(t, c.present[2].member.Snapshot(c.soon()))
-		c.runFormer(2)
-		c.runFormer(1)
-		c.check("rolled back", 1, 2, 3)
-
-		for id := range uint64(3) {
-			c.runPresent(id + 1)
-		}
-		c.check("all upgraded", 1, 2, 3)
-		require.NoError(t, c.openFormer(3))
-		require.Error(t, c.former[3].Read(c.soon(), func(*formerLocks) {}))
-		<-c.former[3].Done()
-		require.ErrorAs(t, c.former[3].Err(), new(*replica.ApplyError))
-		c.runPresent(3)
-		require.NoError(t, c.present[3].member.Snapshot(c.soon()))
-		require.ErrorContains(t, c.openFormer(3), "Measured")
-		c.runPresent(3)
-		c.check("upgraded again", 1, 2, 3)
 	})
 }
