@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/internal/metrics"
 	"github.com/raft/raft/internal/replica/host"
 )
 
@@ -23,7 +24,7 @@ type Host struct {
 type shared struct {
 	*host.Host
 	// The calls of all groups. Host.Commands counts the commands.
-	reads   host.Durations
+	reads   metrics.Durations
 	failed  atomic.Uint64
 	pending sync.Map // a *sync.Pool for each type of result: see pendingOf
 }

@@ -4,8 +4,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/internal/metrics"
 	"github.com/raft/raft/internal/replica/engine"
-	"github.com/raft/raft/internal/replica/host"
 )
 
 // Metrics are numbers for monitoring. The counters begin at 0 when the member is started. The
@@ -62,12 +62,9 @@ type Histogram struct {
 }
 
 // Bounds returns the upper bounds of the buckets, from 100 µs to 10 s.
-func (Histogram) Bounds() [16]time.Duration { return host.Bounds }
+func (Histogram) Bounds() [16]time.Duration { return metrics.Bounds }
 
-func histogramOf(d *host.Durations) (h Histogram) {
-	h.AtMost, h.Count, h.Sum = d.Get()
-	return h
-}
+func histogramOf(d *metrics.Durations) Histogram { return Histogram(d.Get()) }
 
 func timeOf(unixNano int64) time.Time {
 	if unixNano == 0 {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/raft/raft/internal/metrics"
 )
 
 // WritePrometheus writes the metrics in the Prometheus text format. Each series has the label member, and the label
@@ -13,22 +15,23 @@ func (m Metrics) WritePrometheus(w io.Writer) error { return WritePrometheus(w, 
 
 // WritePrometheus writes the metrics of several members as one scrape response, in the Prometheus text format.
 func WritePrometheus(w io.Writer, members ...Metrics) error {
-	var p page
+	p := newPage()
 	for _, m := range members {
-		p.labels = fmt.Sprintf(`member="%d"`, m.Status.ID)
+		p.Labels = fmt.Sprintf(`member="%d"`, m.Status.ID)
 		if m.Group != 0 {
-			p.labels += fmt.Sprintf(`,group="%d"`, m.Group)
+			p.Labels += fmt.Sprintf(`,group="%d"`, m.Group)
 		}
 		p.addCommon(&m, m.Status.Committed-min(m.Status.Committed, m.Status.Applied))
 		p.addStatus(&m.Status)
 	}
-	return p.write(w)
+	return p.Write(w)
 }
 
 // WritePrometheus writes the metrics in the Prometheus text format. They have the same names as the metrics of a
 // Member.
 func (m HostMetrics) WritePrometheus(w io.Writer) error {
-	p := page{labels: fmt.Sprintf(`member="%d"`, m.ID)}
+	p := newPage()
+	p.Labels = fmt.Sprintf(`member="%d"`, m.ID)
 	p.addCommon(&Metrics{
 		Commands:          m.Commands,
 		Reads:             m.Reads,
@@ -53,22 +56,22 @@ func (m HostMetrics) WritePrometheus(w io.Writer) error {
 		ChecksumErrors:    m.ChecksumErrors,
 		UncomparedSince:   m.UncomparedSince,
 	}, m.Backlog)
-	p.gauge("groups_running", "Groups that run on this host.", m.Running)
-	p.gauge("groups_stopped", "Groups that have data on this host, but do not run.", m.Stopped)
-	p.gauge("groups_leading", "Groups that this host leads.", m.Leading)
-	p.gauge("groups_leaderless", "Groups on this host without a known leader.", m.Leaderless)
-	p.gauge("groups_degraded", "Groups on this host that have a member on an unresponsive host.", m.Degraded)
-	p.gauge("groups_resting", "Idle groups on this host that have paused their heartbeats (Config.Quiesce).", m.Resting)
-	p.gauge("groups_diverged", "Groups on this host whose members have different states.", m.Diverged)
-	p.gauge("groups_differing", "Groups on this host whose members have snapshots with different bytes. Their states may be equal.", m.Differing)
-	p.gauge("groups_unready", "Groups whose member on this host is not ready.", m.Unready)
-	p.gauge("troubled", troubledHelp, oneIf(m.Troubled > 0))
-	p.gauge("voters_spare", spareHelp, m.Spare)
-	p.gauge("split", splitHelp, oneIf(m.Split > 0))
+	p.Gauge("groups_running", "Groups that run on this host.", m.Running)
+	p.Gauge("groups_stopped", "Groups that have data on this host, but do not run.", m.Stopped)
+	p.Gauge("groups_leading", "Groups that this host leads.", m.Leading)
+	p.Gauge("groups_leaderless", "Groups on this host without a known leader.", m.Leaderless)
+	p.Gauge("groups_degraded", "Groups on this host that have a member on an unresponsive host.", m.Degraded)
+	p.Gauge("groups_resting", "Idle groups on this host that have paused their heartbeats (Config.Quiesce).", m.Resting)
+	p.Gauge("groups_diverged", "Groups on this host whose members have different states.", m.Diverged)
+	p.Gauge("groups_differing", "Groups on this host whose members have snapshots with different bytes. Their states may be equal.", m.Differing)
+	p.Gauge("groups_unready", "Groups whose member on this host is not ready.", m.Unready)
+	p.Gauge("troubled", troubledHelp, oneIf(m.Troubled > 0))
+	p.Gauge("voters_spare", spareHelp, m.Spare)
+	p.Gauge("split", splitHelp, oneIf(m.Split > 0))
 	for _, peer := range m.Peers() {
 		p.addPeer(peer, true)
 	}
-	return p.write(w)
+	return p.Write(w)
 }
 
 const (
@@ -79,48 +82,52 @@ const (
 		"On a multi-group host, the minimum over all groups."
 )
 
+type page struct{ metrics.Page }
+
+func newPage() *page { return &page{metrics.Page{Prefix: "replica_"}} }
+
 // addCommon adds the metrics that a member and a host have in common.
 func (p *page) addCommon(m *Metrics, backlog uint64) {
-	p.counter("commands_total", "Commands completed successfully on this member.", m.Commands)
-	p.counter("reads_total", "Reads completed successfully on this member.", m.Reads)
-	p.counter("failed_calls_total", "Commands and reads that returned an error.", m.Failed)
-	p.counter("shed_commands_total", "Commands rejected because the state machine was overloaded.", m.Shed)
-	p.counter("abandoned_commands_total", "Proposed commands whose callers cancelled or timed out before the result.", m.Abandoned)
-	p.counter("elections_won_total", "How often this member became the leader.", m.Elections)
-	p.counter("snapshots_saved_total", "Snapshots written by this member.", m.SnapshotsSaved)
-	p.counter("snapshots_sent_total", "Snapshots offered to members that lag.", m.SnapshotsSent)
-	p.counter("snapshots_received_total", "Snapshots received and installed.", m.SnapshotsReceived)
-	p.counter("log_writes_total", "Synced writes to the Raft log.", m.LogWrites)
-	p.counter("log_written_bytes_total", "Bytes written to the Raft log.", m.LogBytes)
-	p.counter("log_write_seconds_total", "Time spent writing and syncing the Raft log.", m.LogTime.Seconds())
-	p.counter("checksum_errors_total", "Peer connections closed because data was corrupted in transit.", m.ChecksumErrors)
-	p.gauge("log_full", "1 if the Raft log cannot grow, usually because the disk is full.", oneIf(m.LogFull))
-	p.gauge("log_size_bytes", "Total size of the Raft log files.", m.LogSize)
-	p.gauge("log_spare_size_bytes", "Total size of the unused Raft log files that are kept for reuse.", m.LogSpareSize)
-	p.gauge("snapshot_size_bytes", "Size of the newest snapshot, summed over all groups.", m.SnapshotSize)
-	p.gauge("apply_backlog_entries", "Committed entries that the state machine has not applied yet.", backlog)
-	p.histogram("command_duration_seconds", "Latency of successful commands on this host.", m.CommandTime)
-	p.histogram("read_duration_seconds", "Latency of successful reads on this host.", m.ReadTime)
-	p.histogram("log_sync_duration_seconds", "Latency of Raft log writes, including the sync to disk.", m.SyncTime)
+	p.Counter("commands_total", "Commands completed successfully on this member.", m.Commands)
+	p.Counter("reads_total", "Reads completed successfully on this member.", m.Reads)
+	p.Counter("failed_calls_total", "Commands and reads that returned an error.", m.Failed)
+	p.Counter("shed_commands_total", "Commands rejected because the state machine was overloaded.", m.Shed)
+	p.Counter("abandoned_commands_total", "Proposed commands whose callers cancelled or timed out before the result.", m.Abandoned)
+	p.Counter("elections_won_total", "How often this member became the leader.", m.Elections)
+	p.Counter("snapshots_saved_total", "Snapshots written by this member.", m.SnapshotsSaved)
+	p.Counter("snapshots_sent_total", "Snapshots offered to members that lag.", m.SnapshotsSent)
+	p.Counter("snapshots_received_total", "Snapshots received and installed.", m.SnapshotsReceived)
+	p.Counter("log_writes_total", "Synced writes to the Raft log.", m.LogWrites)
+	p.Counter("log_written_bytes_total", "Bytes written to the Raft log.", m.LogBytes)
+	p.Counter("log_write_seconds_total", "Time spent writing and syncing the Raft log.", m.LogTime.Seconds())
+	p.Counter("checksum_errors_total", "Peer connections closed because data was corrupted in transit.", m.ChecksumErrors)
+	p.Gauge("log_full", "1 if the Raft log cannot grow, usually because the disk is full.", oneIf(m.LogFull))
+	p.Gauge("log_size_bytes", "Total size of the Raft log files.", m.LogSize)
+	p.Gauge("log_spare_size_bytes", "Total size of the unused Raft log files that are kept for reuse.", m.LogSpareSize)
+	p.Gauge("snapshot_size_bytes", "Size of the newest snapshot, summed over all groups.", m.SnapshotSize)
+	p.Gauge("apply_backlog_entries", "Committed entries that the state machine has not applied yet.", backlog)
+	p.Histogram("command_duration_seconds", "Latency of successful commands on this host.", metrics.Histogram(m.CommandTime))
+	p.Histogram("read_duration_seconds", "Latency of successful reads on this host.", metrics.Histogram(m.ReadTime))
+	p.Histogram("log_sync_duration_seconds", "Latency of Raft log writes, including the sync to disk.", metrics.Histogram(m.SyncTime))
 	if !m.UncomparedSince.IsZero() {
-		p.gauge("comparison_age_seconds", "Seconds since the members' states were last checked for divergence. "+
+		p.Gauge("comparison_age_seconds", "Seconds since the members' states were last checked for divergence. "+
 			"On a multi-group host, the maximum over all groups.", max(0, time.Since(m.UncomparedSince).Seconds()))
 	}
 	if !m.CertificateEnd.IsZero() {
-		p.gauge("certificate_expiry_timestamp_seconds", "Unix time at which this member's certificate or its CA expires, "+
+		p.Gauge("certificate_expiry_timestamp_seconds", "Unix time at which this member's certificate or its CA expires, "+
 			"whichever is earlier.", m.CertificateEnd.Unix())
 	}
 }
 
 func (p *page) addStatus(s *Status) {
 	leads := s.Leader == s.ID
-	p.gauge("leader", "1 if this member is the leader.", oneIf(leads))
-	p.gauge("leader_known", "The id of the leader, 0 if none is known.", s.Leader)
-	p.gauge("term", "The current term.", s.Term)
-	p.gauge("committed_index", "Index of the last log entry known to be committed.", s.Committed)
-	p.gauge("applied_index", "Index of the last log entry applied to the state machine.", s.Applied)
-	p.gauge("last_index", "Index of the last entry in the Raft log.", s.LastIndex)
-	p.gauge("snapshot_index", "Index of the last log entry included in the newest snapshot.", s.Snapshot)
+	p.Gauge("leader", "1 if this member is the leader.", oneIf(leads))
+	p.Gauge("leader_known", "The id of the leader, 0 if none is known.", s.Leader)
+	p.Gauge("term", "The current term.", s.Term)
+	p.Gauge("committed_index", "Index of the last log entry known to be committed.", s.Committed)
+	p.Gauge("applied_index", "Index of the last log entry applied to the state machine.", s.Applied)
+	p.Gauge("last_index", "Index of the last entry in the Raft log.", s.LastIndex)
+	p.Gauge("snapshot_index", "Index of the last log entry included in the newest snapshot.", s.Snapshot)
 	voters := 0
 	votersUp := 0
 	diverged := false
@@ -139,76 +146,25 @@ func (p *page) addStatus(s *Status) {
 			troubled = m.Trouble != ""
 		}
 	}
-	p.gauge("split", splitHelp, oneIf(s.Split != ""))
-	p.gauge("voters", "Number of voting members.", voters)
-	p.gauge("voters_up", "Number of reachable voters, including this member.", votersUp)
-	p.gauge("voters_spare", spareHelp, s.Spare)
-	p.gauge("ready", "1 if this member is ready.", oneIf(s.Unready == "" && len(s.Members) > 0))
-	p.gauge("troubled", troubledHelp, oneIf(troubled))
-	p.gauge("diverged", "1 if the states of the members differ.", oneIf(diverged))
-	p.gauge("differs", "1 if the snapshots of the members have different bytes. Their states may be equal.", oneIf(differs))
+	p.Gauge("split", splitHelp, oneIf(s.Split != ""))
+	p.Gauge("voters", "Number of voting members.", voters)
+	p.Gauge("voters_up", "Number of reachable voters, including this member.", votersUp)
+	p.Gauge("voters_spare", spareHelp, s.Spare)
+	p.Gauge("ready", "1 if this member is ready.", oneIf(s.Unready == "" && len(s.Members) > 0))
+	p.Gauge("troubled", troubledHelp, oneIf(troubled))
+	p.Gauge("diverged", "1 if the states of the members differ.", oneIf(diverged))
+	p.Gauge("differs", "1 if the snapshots of the members have different bytes. Their states may be equal.", oneIf(differs))
 }
 
 func (p *page) addPeer(peer PeerMetrics, knowsLag bool) {
-	label := fmt.Sprintf(`,peer="%d"`, peer.ID)
-	p.sample(p.family("peer_up", "gauge", "1 if the peer is reachable."), "", label, oneIf(peer.Up))
-	p.sample(p.family("peer_unfit", "gauge", "1 if the peer is down or too unhealthy to count towards a majority."), "", label, oneIf(peer.Unfit))
+	own := p.Labels
+	p.Labels += fmt.Sprintf(`,peer="%d"`, peer.ID)
+	p.Gauge("peer_up", "1 if the peer is reachable.", oneIf(peer.Up))
+	p.Gauge("peer_unfit", "1 if the peer is down or too unhealthy to count towards a majority.", oneIf(peer.Unfit))
 	if knowsLag {
-		p.sample(p.family("peer_lag_entries", "gauge", "Committed entries that the peer has not stored yet. Only the leader reports this."), "", label, peer.Lag)
+		p.Gauge("peer_lag_entries", "Committed entries that the peer has not stored yet. Only the leader reports this.", peer.Lag)
 	}
-}
-
-// page collects series by their names, because the format needs those of one name together.
-type page struct {
-	labels   string // for the next series
-	families []*family
-}
-
-type family struct {
-	name string
-	text []byte
-}
-
-func (p *page) family(name, kind, help string) *family {
-	for _, f := range p.families {
-		if f.name == name {
-			return f
-		}
-	}
-	f := &family{name: name, text: fmt.Appendf(nil, "# HELP replica_%s %s\n# TYPE replica_%[1]s %[3]s\n", name, help, kind)}
-	p.families = append(p.families, f)
-	return f
-}
-
-func (p *page) sample(f *family, suffix, moreLabels string, value any) {
-	f.text = fmt.Appendf(f.text, "replica_%s%s{%s%s} %v\n", f.name, suffix, p.labels, moreLabels, value)
-}
-
-func (p *page) counter(name, help string, value any) {
-	p.sample(p.family(name, "counter", help), "", "", value)
-}
-
-func (p *page) gauge(name, help string, value any) {
-	p.sample(p.family(name, "gauge", help), "", "", value)
-}
-
-func (p *page) histogram(name, help string, h Histogram) {
-	f := p.family(name, "histogram", help)
-	for i, bound := range h.Bounds() {
-		p.sample(f, "_bucket", fmt.Sprintf(`,le="%v"`, bound.Seconds()), h.AtMost[i])
-	}
-	p.sample(f, "_bucket", `,le="+Inf"`, h.Count)
-	p.sample(f, "_sum", "", h.Sum.Seconds())
-	p.sample(f, "_count", "", h.Count)
-}
-
-func (p *page) write(w io.Writer) error {
-	var text []byte
-	for _, f := range p.families {
-		text = append(text, f.text...)
-	}
-	_, err := w.Write(text)
-	return err
+	p.Labels = own
 }
 
 func oneIf(b bool) int {

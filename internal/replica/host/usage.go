@@ -56,9 +56,9 @@ func (h *Host) trimLog() { loghooks.TrimSpares(h.log) }
 // usage implements engine.Config.Usage.
 func (h *Host) usage() *wire.Usage {
 	log := h.log.Stats()
-	_, commands, took := h.Commands.Get()
+	commands := h.Commands.Get()
 	u := &wire.Usage{
-		Uptime: time.Since(h.started), Commands: commands, CommandTime: took, LogWrites: log.Writes, LogTime: log.Time,
+		Uptime: time.Since(h.started), Commands: commands.Count, CommandTime: commands.Sum, LogWrites: log.Writes, LogTime: log.Time,
 		LogSize: log.Size, DiskSize: h.space.size.Load(), DiskFree: h.space.free.Load(), Room: h.Room.Load(),
 	}
 	if total := h.Transactions.Load(); total != nil && *total != nil {

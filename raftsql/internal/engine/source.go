@@ -42,7 +42,7 @@ func (e *Engine) Write(ctx context.Context) (driver.Turn, error) {
 		}
 	})
 	Receive(ctx, t.Ready)
-	e.counts.waits.add(time.Since(began))
+	e.counts.waits.Add(time.Since(began))
 	if ctx.Err() != nil {
 		t.Abort()
 		return nil, turn.NoEffect(e.waitError(ctx, "the write lock", turn.Writing))

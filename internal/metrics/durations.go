@@ -1,4 +1,4 @@
-package host
+package metrics
 
 import (
 	"sync/atomic"
@@ -28,11 +28,21 @@ func (d *Durations) Add(took time.Duration) {
 	d.sum.Add(int64(took))
 }
 
-// Get returns how many durations were at most each bound, how many there were, and their sum.
-func (d *Durations) Get() (atMost [len(Bounds)]uint64, count uint64, sum time.Duration) {
-	for i := range atMost {
-		count += d.counts[i].Load()
-		atMost[i] = count
+// Histogram has the counts of Durations at one moment.
+type Histogram struct {
+	Count uint64
+	Sum   time.Duration
+	// AtMost[i] counts the durations up to Bounds[i].
+	AtMost [len(Bounds)]uint64
+}
+
+// Get returns the counts so far.
+func (d *Durations) Get() (h Histogram) {
+	for i := range h.AtMost {
+		h.Count += d.counts[i].Load()
+		h.AtMost[i] = h.Count
 	}
-	return atMost, count + d.counts[len(Bounds)].Load(), time.Duration(d.sum.Load())
+	h.Count += d.counts[len(Bounds)].Load()
+	h.Sum = time.Duration(d.sum.Load())
+	return h
 }
