@@ -1,9 +1,7 @@
 package rafthttp
 
 import (
-	"context"
 	"sync"
-	"time"
 
 	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftpb"
@@ -74,17 +72,6 @@ func (u *usage) subtract(v usage) {
 type wakeup chan struct{}
 
 func newWakeup() wakeup { return make(wakeup, 1) }
-
-// await waits until the duration d has passed, ctx has ended, or w is signalled.
-func (w wakeup) await(ctx context.Context, d time.Duration) (woken bool) {
-	select {
-	case <-w:
-		return true
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return false
-}
 
 type queueState uint8
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftsql/internal/driver"
 	"github.com/raft/raft/raftsql/internal/engine"
 	"github.com/raft/raft/raftsql/internal/schema"
@@ -35,7 +36,7 @@ func (n *newcomer) isUnused(ctx context.Context) (bool, error) {
 	if own == fresh || written {
 		return own == fresh, ctx.Err()
 	}
-	engine.Pause(ctx, time.Second)
+	_ = notify.Sleep(ctx, time.Second)
 	migrationsVary := n.migratedRows(ctx) != fresh // they insert times or random values
 	return migrationsVary, ctx.Err()
 }

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftsql/internal/command"
-	"github.com/raft/raft/raftsql/internal/engine"
 )
 
 // Every registers f as a periodic transaction, which the leader runs about once per interval d, for example to expire
@@ -27,7 +27,7 @@ func (db *DB) repeat(ctx context.Context, name string, period time.Duration) {
 	for ctx.Err() == nil {
 		leading, err := db.engine.Leading(ctx)
 		if err != nil {
-			engine.Pause(ctx, min(period, time.Second))
+			_ = notify.Sleep(ctx, min(period, time.Second))
 			continue
 		}
 		began, due := time.Now(), period
@@ -40,7 +40,7 @@ func (db *DB) repeat(ctx context.Context, name string, period time.Duration) {
 		default:
 			db.log.Error("a periodic command has failed", "command", name, "err", err)
 		}
-		engine.Pause(leading, due-time.Since(began)+time.Millisecond)
+		_ = notify.Sleep(leading, due-time.Since(began)+time.Millisecond)
 	}
 }
 

@@ -9,9 +9,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftsql/internal/command"
 	"github.com/raft/raft/raftsql/internal/driver"
-	"github.com/raft/raft/raftsql/internal/engine"
 	"github.com/raft/raft/raftsql/internal/schema"
 )
 
@@ -84,7 +84,7 @@ const (
 // expireKeys ignores errors: keys that stay longer do no harm.
 func (db *DB) expireKeys(ctx context.Context) {
 	seen := int64(0)
-	for engine.Pause(ctx, keyPeriod); ctx.Err() == nil; engine.Pause(ctx, keyPeriod) {
+	for _ = notify.Sleep(ctx, keyPeriod); ctx.Err() == nil; _ = notify.Sleep(ctx, keyPeriod) {
 		var has, more bool
 		err := db.own.Run(ctx, driver.Read, func(tx *sql.Tx, _ time.Time) (err error) {
 			has, err = schema.HasTable(tx, "raftsql_once")

@@ -24,12 +24,30 @@ func IsClosed(c <-chan struct{}) bool {
 	}
 }
 
-// Sleep waits until d has passed or ctx ends, and returns ctx.Err().
-func Sleep(ctx context.Context, d time.Duration) error {
+// Receive waits for a signal, or until ctx ends.
+func Receive(ctx context.Context, signal <-chan struct{}) (received bool) {
 	select {
+	case <-signal:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// ReceiveWithin is like Receive, but waits for at most d.
+func ReceiveWithin(ctx context.Context, signal <-chan struct{}, d time.Duration) (received bool) {
+	select {
+	case <-signal:
+		return true
 	case <-time.After(d):
 	case <-ctx.Done():
 	}
+	return false
+}
+
+// Sleep waits until d has passed or ctx ends, and returns ctx.Err().
+func Sleep(ctx context.Context, d time.Duration) error {
+	ReceiveWithin(ctx, nil, d)
 	return ctx.Err()
 }
 

@@ -19,6 +19,7 @@ import (
 	"iter"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftsql"
 	"github.com/raft/raft/raftsql/internal/driver"
 	"github.com/raft/raft/raftsql/internal/engine"
@@ -77,7 +78,7 @@ func Run(ctx context.Context, db *raftsql.DB, s Store, o Options) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
-		if ended := engine.Receive(ctx, a.db.Done()); ended {
+		if ended := notify.Receive(ctx, a.db.Done()); ended {
 			cancel(cmp.Or(a.db.Err(), replica.ErrClosed))
 		}
 	}()

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raft/raft/raftsql/internal/engine"
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftsql/internal/history"
 	"github.com/raft/raft/raftsql/internal/pages"
 )
@@ -74,7 +74,7 @@ func (k *baseKeeper) alert(suspect string) {
 		return
 	}
 	k.progress.update(func(p *position) { p.suspect = cmp.Or(suspect, p.suspect) })
-	engine.Signal(k.wake)
+	notify.Send(k.wake)
 }
 
 // review is what the store says of the newest state.
@@ -118,7 +118,7 @@ func (k *baseKeeper) run(ctx context.Context) error {
 		open = cmp.Or(open, &repair{since: time.Now()})
 		if err != nil {
 			k.status.fail(ctx, basing, err, time.Now())
-			engine.Pause(ctx, 2*retryPause)
+			_ = notify.Sleep(ctx, 2*retryPause)
 			continue
 		}
 		k.mend(ctx, r.flaw, open)
@@ -151,7 +151,7 @@ func (k *baseKeeper) mend(ctx context.Context, flaw *history.Flaw, r *repair) {
 		wait = max(wait, patience-min(lasted, time.Since(p.baseAt)))
 	}
 	if wait > 0 {
-		engine.ReceiveWithin(ctx, k.wake, min(wait, max(retryPause, lasted), time.Minute))
+		notify.ReceiveWithin(ctx, k.wake, min(wait, max(retryPause, lasted), time.Minute))
 		return
 	}
 	k.db.Log.Warn("archive objects are missing or corrupt; uploading a new full copy of the database: " +
@@ -173,7 +173,7 @@ func (k *baseKeeper) renewWhenDue(ctx context.Context, r review) {
 		err := k.renew(ctx)
 		k.status.note(ctx, basing, err)
 		if err != nil {
-			engine.Pause(ctx, retryPause)
+			_ = notify.Sleep(ctx, retryPause)
 		}
 		return
 	}

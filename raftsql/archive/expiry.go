@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raft/raft/raftsql/internal/engine"
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftsql/internal/history"
 )
 
@@ -26,12 +26,12 @@ func (u *uploader) keepExpiring(ctx context.Context) {
 		u.status.note(ctx, expiring, err)
 		if err != nil {
 			retry = min(2*retry, usual)
-			engine.Pause(ctx, retry)
+			_ = notify.Sleep(ctx, retry)
 			continue
 		}
 		retry = retryPause
 		stagger := u.rank() * usual / 4
-		engine.Pause(ctx, usual+stagger)
+		_ = notify.Sleep(ctx, usual+stagger)
 	}
 }
 

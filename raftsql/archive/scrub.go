@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raft/raft/raftsql/internal/engine"
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftsql/internal/history"
 )
 
@@ -76,7 +76,7 @@ func (s *scrubber) firstFlaw(ctx context.Context, route history.Line) *history.F
 
 // read tries again for a few seconds, because a passing error should not cost a new base.
 func (s *scrubber) read(ctx context.Context, o history.Object) *history.Flaw {
-	for began := time.Now(); ; engine.Pause(ctx, retryPause) {
+	for began := time.Now(); ; _ = notify.Sleep(ctx, retryPause) {
 		flaw, _ := errors.AsType[*history.Flaw](o.Verify(ctx, s.store)) // other errors come from ctx
 		if flaw == nil || !flaw.Unreadable || time.Since(began) >= 3*retryPause {
 			return flaw

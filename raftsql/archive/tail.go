@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftsql/internal/engine"
 	"github.com/raft/raft/raftsql/internal/history"
 	"github.com/raft/raft/raftsql/internal/pages"
@@ -88,7 +89,7 @@ func (t *tail) read(ctx context.Context, db engine.Archived, from, known engine.
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		t.end = err
-		engine.Signal(t.grown)
+		notify.Send(t.grown)
 	}()
 	f := engine.Follower{Cursor: from}
 	for entry, err := range db.Commands(ctx, from.Token) {
@@ -120,7 +121,7 @@ func (t *tail) read(ctx context.Context, db engine.Archived, from, known engine.
 			db.PauseReading(ctx, entry.Token, readPause)
 		}
 		for t.backlog().bytes >= mostBuffered && ctx.Err() == nil {
-			engine.Pause(ctx, readPause)
+			_ = notify.Sleep(ctx, readPause)
 		}
 	}
 	return ctx.Err()
@@ -136,7 +137,7 @@ func (t *tail) add(c change) {
 	t.readTo = max(t.readTo, c.Index)
 	t.bytes += c.Size() + overhead
 	if len(t.changes) == 1 || t.bytes >= history.PieceSize {
-		engine.Signal(t.grown)
+		notify.Send(t.grown)
 	}
 }
 

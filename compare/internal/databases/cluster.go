@@ -10,6 +10,7 @@ import (
 
 	"github.com/raft/raft/compare/internal/child"
 	"github.com/raft/raft/compare/internal/proxy"
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/testing/ports"
 )
 
@@ -126,10 +127,8 @@ func await(ctx context.Context, f func() error) error {
 		if err == nil {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if notify.Sleep(ctx, 50*time.Millisecond) != nil {
 			return errors.Join(context.Cause(ctx), err)
-		case <-time.After(50 * time.Millisecond):
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/raft/raft/compare/internal/load"
 	"github.com/raft/raft/compare/internal/measure"
 	"github.com/raft/raft/compare/internal/proxy"
+	"github.com/raft/raft/internal/notify"
 )
 
 // patience limits the time of one measurement at the full scale.
@@ -142,17 +143,10 @@ func (c *cluster) scaled(d time.Duration) time.Duration {
 	return max(10*ms, time.Duration(float64(d)*float64(c.scale)))
 }
 
-func (c *cluster) sleep(d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-c.ctx.Done():
-	}
-}
-
 // until waits until a condition holds.
 func (c *cluster) until(holds func() bool) {
 	for c.ctx.Err() == nil && !holds() {
-		c.sleep(5 * ms)
+		_ = notify.Sleep(c.ctx, 5*ms)
 	}
 }
 

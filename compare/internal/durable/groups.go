@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/compare/internal/measure"
+	"github.com/raft/raft/internal/notify"
 )
 
 // The names of figures.
@@ -48,7 +49,7 @@ func resting(groups int) func(*cluster) {
 		c.start(setup{Config: Config{Groups: groups}})
 		c.reportTime("until all groups have a leader at first", time.Since(begun))
 		c.load(1, Load{Clients: 512, Count: groups})
-		c.sleep(c.scaled(15 * time.Second))
+		_ = notify.Sleep(c.ctx, c.scaled(15*time.Second))
 
 		c.reportIdleCost(groups)
 
@@ -68,7 +69,7 @@ func resting(groups int) func(*cluster) {
 // reportIdleCost measures the processor time of all hosts, and the memory of one member.
 func (c *cluster) reportIdleCost(groups int) {
 	before, begun := c.used(1, 2, 3), time.Now()
-	c.sleep(c.scaled(5 * time.Second))
+	_ = notify.Sleep(c.ctx, c.scaled(5*time.Second))
 	spent := c.used(1, 2, 3).ProcessorTime - before.ProcessorTime
 	c.report(idleTime, "ms", float64(spent)/float64(ms)/time.Since(begun).Seconds())
 	var memory float64

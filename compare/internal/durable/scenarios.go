@@ -8,6 +8,7 @@ import (
 	"github.com/raft/raft/compare/internal/child"
 	"github.com/raft/raft/compare/internal/measure"
 	"github.com/raft/raft/compare/internal/proxy"
+	"github.com/raft/raft/internal/notify"
 )
 
 // The names of figures.
@@ -149,7 +150,7 @@ func latency(roundTrip time.Duration) func(*cluster) {
 		// A read must see each write that a follower has answered, so such writes may delay it.
 		var reads [members + 1]time.Duration
 		together(func() { c.load(c.follower, Load{Rate: 300, For: reader.For + 4*roundTrip}) }, func() {
-			c.sleep(2 * roundTrip)
+			_ = notify.Sleep(c.ctx, 2*roundTrip)
 			each(func(id uint64) { reads[id] = c.load(id, reader).P50 })
 		})
 		report(leaderRead+duringWrites, reads[c.leader])
@@ -199,7 +200,7 @@ func balanced(c *cluster) {
 func silence(c *cluster) {
 	c.start(setup{})
 	c.warmUp()
-	c.sleep(rand.N(50 * ms)) // any time between two heartbeats
+	_ = notify.Sleep(c.ctx, rand.N(50*ms)) // any time between two heartbeats
 	c.freeze(c.leader)
 	defer c.kill(c.leader)
 	frozen := time.Now()
@@ -248,12 +249,12 @@ func (c *cluster) killBusyLeader() {
 		lastCommitsArrive = 150 * ms
 		newCommands       = 20
 	)
-	c.sleep(clientsStart)
+	_ = notify.Sleep(c.ctx, clientsStart)
 	call[bool](c, c.follower, "Member.ResetGap", c.follower)
 	call[bool](c, c.second, "Member.ResetGap", c.second)
-	c.sleep(rand.N(50 * ms)) // any time between two heartbeats
+	_ = notify.Sleep(c.ctx, rand.N(50*ms)) // any time between two heartbeats
 	c.kill(c.leader)
-	c.sleep(lastCommitsArrive)
+	_ = notify.Sleep(c.ctx, lastCommitsArrive)
 	c.await(c.follower, c.status(c.follower).Applied+newCommands)
 }
 
@@ -272,7 +273,7 @@ func catchUp(c *cluster) {
 	back := time.Now().Add(c.scaled(2 * time.Second))
 	c.load(c.leader, Load{Clients: 512, Count: c.scale.Of(100_000)})
 	link(40*ms, 125e6)
-	c.sleep(time.Until(back))
+	_ = notify.Sleep(c.ctx, time.Until(back))
 	knowsPeak := call[bool](c, c.leader, "Self.ResetPeak", true)
 	resident := c.used(c.leader).Resident
 	var ended atomic.Bool

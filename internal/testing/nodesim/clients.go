@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/raft/raft"
+
+	"github.com/raft/raft/internal/notify"
 )
 
 const readersPerMember = 3
@@ -43,7 +45,7 @@ func (cs *clients) start(ctx context.Context, m *member, call func(*process, con
 	cs.left.Add(1)
 	cs.running.Go(func() {
 		defer cs.left.Add(-1)
-		for sleep(ctx, pick(random, []time.Duration{0, upTo(random, 8*tick)})) {
+		for notify.Sleep(ctx, pick(random, []time.Duration{0, upTo(random, 8*tick)})) == nil {
 			if p := m.awake(); p != nil {
 				p.try(drawPatience(random), call)
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -116,7 +117,7 @@ func (p *process) pause(d time.Duration) { p.pausedUntil.Store(time.Now().Add(d)
 // awaitResume waits for the end of a pause. The goroutines of the process then wake in any order.
 func (p *process) awaitResume() {
 	if left := time.Until(time.Unix(0, p.pausedUntil.Load())); left > 0 {
-		sleep(p.ctx, left+rand.N(time.Millisecond))
+		_ = notify.Sleep(p.ctx, left+rand.N(time.Millisecond))
 	}
 }
 
@@ -134,7 +135,7 @@ func (p *process) currentTick() uint64 {
 
 // sendTicks drops the ticks of a pause, as a time.Ticker does.
 func (p *process) sendTicks() {
-	for sleep(p.ctx, p.interval-time.Since(p.started)%p.interval) && p.c.frozenAt.Load() == nil {
+	for notify.Sleep(p.ctx, p.interval-time.Since(p.started)%p.interval) == nil && p.c.frozenAt.Load() == nil {
 		p.awaitResume()
 		p.node.Tick()
 	}
@@ -144,7 +145,7 @@ func (p *process) handleReadys() error {
 	for rd := range p.node.Ready() {
 		p.awaitResume()
 		p.send(rd.Messages)
-		if rd.MustSync && !sleep(p.ctx, p.syncTime) {
+		if rd.MustSync && notify.Sleep(p.ctx, p.syncTime) != nil {
 			break // the crash loses this write
 		}
 		if err := p.disk.Save(rd.Snapshot, rd.Entries, rd.HardState); err != nil {

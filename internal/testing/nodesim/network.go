@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -45,7 +46,7 @@ func carry(ctx context.Context, queue <-chan packet, to *member) {
 		case <-ctx.Done():
 			return
 		case next := <-queue:
-			sleep(ctx, time.Until(next.due))
+			_ = notify.Sleep(ctx, time.Until(next.due))
 			if p := to.awake(); p != nil {
 				_ = p.node.Step(p.ctx, next.message) // fails only in a crash
 			}

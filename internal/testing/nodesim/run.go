@@ -7,7 +7,6 @@
 package nodesim
 
 import (
-	"context"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -113,15 +112,4 @@ func pick[T any](random *rand.Rand, from []T) T { return from[random.IntN(len(fr
 
 func upTo(random *rand.Rand, d time.Duration) time.Duration {
 	return time.Duration(random.Int64N(int64(d)))
-}
-
-// sleep returns false if ctx is done.
-func sleep(ctx context.Context, d time.Duration) bool {
-	if d > 0 {
-		select {
-		case <-ctx.Done():
-		case <-time.After(d):
-		}
-	}
-	return ctx.Err() == nil
 }

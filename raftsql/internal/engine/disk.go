@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftsql/internal/pages"
 )
@@ -64,7 +65,7 @@ func (e *Engine) tidy(ctx context.Context) {
 			m.tidy(slack)
 		}
 		gibibytes := u.Disk >> 30
-		Pause(ctx, diskPause*time.Duration(1+gibibytes)) // each look walks through all blocks
+		_ = notify.Sleep(ctx, diskPause*time.Duration(1+gibibytes)) // each look walks through all blocks
 	}
 }
 

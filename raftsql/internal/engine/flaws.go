@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftsql/internal/pages"
 )
 
@@ -53,7 +54,7 @@ func (m *Machine) awaitRead(pauses int) (again bool) {
 
 // watchFlaws repeats or withdraws the report. An error may pass, and a change may drop the block.
 func (e *Engine) watchFlaws(ctx context.Context) {
-	for f := &e.machine.flaws; ctx.Err() == nil; Pause(ctx, recheckPause) {
+	for f := &e.machine.flaws; ctx.Err() == nil; _ = notify.Sleep(ctx, recheckPause) {
 		r := e.machine.hold()
 		err := r.File.Current.Recheck()
 		r.File.Release()

@@ -3,6 +3,8 @@ package engine
 import (
 	"context"
 	"sync/atomic"
+
+	"github.com/raft/raft/internal/notify"
 )
 
 // A member that follows closely syncs each entry at once, and hears of each commit at once. Its own callers gain a round
@@ -38,7 +40,7 @@ func (f *following) noteUse() {
 func (f *following) resume() {
 	if f.standsBy.Load() {
 		f.standsBy.Store(false)
-		Signal(f.resumed)
+		notify.Send(f.resumed)
 	}
 }
 
@@ -65,9 +67,9 @@ func (e *Engine) follow(ctx context.Context) {
 	f := &e.following
 	for ctx.Err() == nil {
 		if err := e.Await(ctx, f.standsBy.Load); err != nil {
-			Pause(ctx, e.tick) // a lack of room may pass
+			_ = notify.Sleep(ctx, e.tick) // a lack of room may pass
 			continue
 		}
-		Receive(ctx, f.resumed)
+		notify.Receive(ctx, f.resumed)
 	}
 }

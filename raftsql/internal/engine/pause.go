@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/replica"
 )
 
@@ -12,7 +13,7 @@ import (
 func (e *Engine) PauseReading(ctx context.Context, read replica.Token, most time.Duration) {
 	checkpoint := e.machine.nextCheckpoint()
 	if read == e.Seen() {
-		ReceiveWithin(ctx, checkpoint, most)
+		notify.ReceiveWithin(ctx, checkpoint, most)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/raftsql/internal/turn"
 )
@@ -43,7 +44,7 @@ func (p *previews) remove(first, end int) {
 
 func (p *previews) signal() {
 	if p.ticket != 0 && len(p.entries) > 0 {
-		Signal(p.due)
+		notify.Send(p.due)
 	}
 }
 
@@ -73,7 +74,7 @@ func (m *Machine) foresee() (_ record, entries [][]byte) {
 
 // lookAhead lets the writer begin as soon as the last change of its predecessor has arrived.
 func (e *Engine) lookAhead(ctx context.Context) {
-	for Receive(ctx, e.machine.previews.due) {
+	for notify.Receive(ctx, e.machine.previews.due) {
 		if r, entries := e.machine.foresee(); entries != nil {
 			e.beginAfter(&r.State, entries)
 		}

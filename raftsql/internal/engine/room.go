@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/replica"
 )
@@ -127,7 +128,7 @@ func (e *Engine) reportRoom() {
 }
 
 func (e *Engine) watchRoom(ctx context.Context) {
-	for warned := false; ctx.Err() == nil && e.machine.disk.Space != nil; Pause(ctx, 2*diskPause) {
+	for warned := false; ctx.Err() == nil && e.machine.disk.Space != nil; _ = notify.Sleep(ctx, 2*diskPause) {
 		e.reportRoom()
 		warning := e.RoomWarning(e.rooms.own.Load())
 		if warning != "" && !warned {
@@ -138,9 +139,9 @@ func (e *Engine) watchRoom(ctx context.Context) {
 }
 
 func (e *Engine) watchOthers(ctx context.Context) {
-	for Receive(ctx, e.rooms.due) {
+	for notify.Receive(ctx, e.rooms.due) {
 		e.takeCensus(ctx)
-		Pause(ctx, censusPause)
+		_ = notify.Sleep(ctx, censusPause)
 	}
 }
 
@@ -188,7 +189,7 @@ func (e *Engine) requireRoom(ctx context.Context, base pages.Version, draft *pag
 	if d.added >= largeChange || (age > diskPause && mayLackRoom()) {
 		c = e.takeCensus(ctx)
 	} else if age > censusPause {
-		Signal(e.rooms.due)
+		notify.Send(e.rooms.due)
 	}
 	return c.refusal(d)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftsql/internal/driver"
 	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/raftsql/internal/turn"
@@ -41,7 +42,7 @@ func (e *Engine) Write(ctx context.Context) (driver.Turn, error) {
 			t.GuessAt = e.Logged()
 		}
 	})
-	Receive(ctx, t.Ready)
+	notify.Receive(ctx, t.Ready)
 	e.counts.waits.Add(time.Since(began))
 	if ctx.Err() != nil {
 		t.Abort()
@@ -192,7 +193,7 @@ func (e *Engine) Alone(ctx context.Context, wait driver.MaxWait, f func(context.
 	held, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
-		if failed := Receive(held, s.Failed); failed {
+		if failed := notify.Receive(held, s.Failed); failed {
 			cancel(s.Err)
 		}
 	}()

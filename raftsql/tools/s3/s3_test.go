@@ -21,8 +21,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/testing/ports"
-	"github.com/raft/raft/raftsql/internal/engine"
 	"github.com/raft/raft/raftsql/internal/history"
 	"github.com/raft/raft/raftsql/tools/internal/s3test"
 	"github.com/raft/raft/replica"
@@ -155,7 +155,7 @@ type slowLink time.Duration
 func (l slowLink) Do(r *http.Request) (*http.Response, error) {
 	for err := error(nil); err == nil; {
 		_, err = io.CopyN(io.Discard, r.Body, 32<<10)
-		engine.Pause(r.Context(), time.Duration(l))
+		_ = notify.Sleep(r.Context(), time.Duration(l))
 	}
 	answer := httptest.NewRecorder()
 	answer.Header().Set("ETag", "x")
@@ -198,7 +198,7 @@ func TestWatchdogWaitsForWorkingService(t *testing.T) {
 		complete := func(pause time.Duration) error {
 			use(func(w http.ResponseWriter, r *http.Request) {
 				if r.Method == "POST" && r.URL.Query().Has("uploadId") {
-					engine.Pause(r.Context(), pause)
+					_ = notify.Sleep(r.Context(), pause)
 				}
 				m.serve(w, r)
 			})
@@ -209,7 +209,7 @@ func TestWatchdogWaitsForWorkingService(t *testing.T) {
 
 		listEmptyPages := func(pause time.Duration) error {
 			use(func(w http.ResponseWriter, r *http.Request) {
-				engine.Pause(r.Context(), pause)
+				_ = notify.Sleep(r.Context(), pause)
 				next := r.URL.Query().Get("continuation-token") + "x"
 				fmt.Fprint(w, page(len(next) < 10, next))
 			})

@@ -7,17 +7,11 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/replica"
 )
 
 const clients = 6
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-}
 
 // client makes random calls on random members, until the run ends.
 func (r *run) client(number uint64, random *rand.Rand) {
@@ -25,7 +19,7 @@ func (r *run) client(number uint64, random *rand.Rand) {
 		r.mu.Lock()
 		s, idle := pick(random, r.servers...), time.Until(r.idleUntil)
 		r.mu.Unlock()
-		sleep(r.ctx, max(idle, time.Duration(random.IntN(160))*time.Millisecond))
+		_ = notify.Sleep(r.ctx, max(idle, time.Duration(random.IntN(160))*time.Millisecond))
 		group := random.IntN(len(r.histories))
 		ctx, cancel := context.WithTimeout(r.ctx, pick(random, 20*time.Millisecond, 300*time.Millisecond, time.Second, 2*time.Second))
 		if number%3 != 0 {
@@ -41,7 +35,7 @@ func (r *run) client(number uint64, random *rand.Rand) {
 
 // backUp takes backups of random members, with a slow reader, until the run ends. Faults may fail them.
 func (r *run) backUp(random *rand.Rand) {
-	for ; r.ctx.Err() == nil; sleep(r.ctx, time.Duration(random.IntN(1000))*time.Millisecond) {
+	for ; r.ctx.Err() == nil; _ = notify.Sleep(r.ctx, time.Duration(random.IntN(1000))*time.Millisecond) {
 		r.mu.Lock()
 		s := pick(random, r.servers...)
 		r.mu.Unlock()
@@ -65,7 +59,7 @@ func (w slowWriter) Write(b []byte) (int, error) {
 func (r *run) insist(ctx context.Context, s *server, group int) {
 	for _, kind := range []callKind{kindDo, kindRead} {
 		for ctx.Err() == nil && !r.call(ctx, s, group, call{kind: kind}, 0) {
-			sleep(ctx, stepTime)
+			_ = notify.Sleep(ctx, stepTime)
 		}
 	}
 }

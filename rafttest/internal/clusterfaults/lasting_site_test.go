@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
@@ -124,7 +125,7 @@ func (s *site) start(id uint64) {
 	p.handler, s.programs[id] = admin.Handler(p.target, admin.Options{Logger: slog.New(slog.DiscardHandler)}), p
 	for group := range p.members {
 		p.clients.Go(func() {
-			for ; p.ctx.Err() == nil; sleep(p.ctx, 300*time.Millisecond) {
+			for ; p.ctx.Err() == nil; _ = notify.Sleep(p.ctx, 300*time.Millisecond) {
 				_ = s.do(p, group, commandBytes, 2*time.Second) // checkProgress says which calls must succeed
 			}
 		})

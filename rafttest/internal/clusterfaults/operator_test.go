@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/replica"
 )
@@ -56,7 +57,7 @@ func (r *run) replace(old *server) (change func()) {
 	}
 	via, added := pick(r.random, r.servers...), r.addServer()
 	return func() {
-		sleep(r.ctx, wait)
+		_ = notify.Sleep(r.ctx, wait)
 		r.repeat(via, func(ctx context.Context, m *member) error {
 			return m.Replace(ctx, old.id, added.id, r.net.Address(added.id))
 		})
@@ -80,7 +81,7 @@ func (r *run) comeBack(s *server) {
 
 // repeat makes a change in each group, and repeats it until it succeeds.
 func (r *run) repeat(via *server, change func(context.Context, *member) error) {
-	for group := 0; group < len(r.histories) && r.ctx.Err() == nil; sleep(r.ctx, 2*stepTime) {
+	for group := 0; group < len(r.histories) && r.ctx.Err() == nil; _ = notify.Sleep(r.ctx, 2*stepTime) {
 		if m := via.member(group); m != nil {
 			ctx, cancel := context.WithTimeout(r.ctx, 3*time.Second)
 			if change(ctx, m) == nil {

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
+
+	"github.com/raft/raft/internal/notify"
 )
 
 // clock provides the times of a run.
@@ -104,14 +106,5 @@ func (c *clock) draw(limit time.Duration, source ...uint64) time.Duration {
 func (c *clock) sleepToSlot(ctx context.Context, period time.Duration, source ...uint64) bool {
 	slot := c.now()/period + 1
 	offset := time.Duration(c.hash(c.hash(source...), uint64(slot)) % uint64(period))
-	return sleep(ctx, slot*period+offset-c.now())
-}
-
-// sleep returns false if ctx is done first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
+	return notify.Sleep(ctx, slot*period+offset-c.now()) == nil
 }

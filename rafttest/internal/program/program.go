@@ -51,6 +51,7 @@ import (
 	"time"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/rafttest/internal/cluster"
 	"github.com/raft/raft/rafttest/internal/rule"
@@ -298,7 +299,7 @@ func (r *run) fail(f rule.Finding, suspects ...rule.Finding) {
 
 // pause lets the driver sleep for about that many election timeouts.
 func (r *run) pause(units float64) {
-	sleep(r.ctx, r.clock.units(units)+r.clock.draw(time.Microsecond, sourceDriver))
+	_ = notify.Sleep(r.ctx, r.clock.units(units)+r.clock.draw(time.Microsecond, sourceDriver))
 }
 
 // await polls a condition, for at most that many election timeouts.
