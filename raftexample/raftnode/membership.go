@@ -269,7 +269,11 @@ func (n *Node) TransferLeader(ctx context.Context, id uint64) error {
 	case m.Role != api.RoleVoter:
 		return conflictf("member %d is a %s and cannot lead", id, m.Role)
 	case id == n.cfg.ID:
-		return nil
+		// This member may not have heard of a later election yet. A read index needs a majority.
+		if _, err := n.raft.ReadIndex(ctx); err != nil {
+			return n.readError(err, "cannot confirm the leadership")
+		}
+		return n.mustLead()
 	}
 	return n.transfer(ctx, id)
 }

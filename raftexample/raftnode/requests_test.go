@@ -360,9 +360,29 @@ func TestMembershipUnchanged(t *testing.T) {
 		changes := b.leading(t)
 		require.NoError(t, b.SetMember(t.Context(), 3, "http://h:3", false, api.Checked))
 		require.NoError(t, b.SetMember(t.Context(), 3, "", false, api.Checked))
-		require.NoError(t, b.TransferLeader(t.Context(), 1))
 		require.Empty(t, *changes)
 	})
+}
+
+func TestTransferToTheLeaderAsksAMajority(t *testing.T) {
+	for _, tt := range []struct {
+		name string
+		read func(*bench) error
+		want error
+	}{
+		{"it still leads", func(*bench) error { return nil }, nil},
+		{"no majority responds", func(*bench) error { return context.DeadlineExceeded }, ErrNotServed},
+		{"it was replaced", func(b *bench) error {
+			b.raft.status.set(raft.Status{BasicStatus: raft.BasicStatus{RaftState: raft.StateFollower, Lead: 2}})
+			return nil
+		}, raft.ErrNotLeader},
+	} {
+		benchCase(t, tt.name, func(t *testing.T, b *bench) {
+			b.leading(t)
+			b.raft.read = func(context.Context) (uint64, error) { return 1, tt.read(b) }
+			require.ErrorIs(t, b.TransferLeader(t.Context(), 1), tt.want)
+		})
+	}
 }
 
 func TestMembershipRefusedByRaft(t *testing.T) {
