@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/kvstore"
@@ -304,7 +305,7 @@ var errUnexpected = errors.New("not expected by this test")
 // The member stops at the end of the test.
 func onBench(t *testing.T, cfg Config, test func(t *testing.T, b *bench)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) { test(t, newBench(t, cfg)) })
+	race.Bubble(t, func(t *testing.T) { test(t, newBench(t, cfg)) })
 }
 
 func benchCase(t *testing.T, name string, test func(t *testing.T, b *bench)) {
