@@ -30,7 +30,8 @@ func TestGreetingOfAnOldReleaseIsRefused(t *testing.T) {
 	summed := func(fields string) string { return firstField + fields + endAfter([]byte(firstField+fields)) }
 	for name, tt := range map[string]struct{ sent, tooOld string }{
 		"this release":      {sent: summed(`,"Release":"` + release + `","From":1`)},
-		"the last release":  {sent: summed(`,"From":1`)},
+		"the last release":  {sent: summed(`,"Release":"` + oldestRelease + `","From":1`)},
+		"0.14 names none":   {sent: summed(`,"From":1`)},
 		"a later one":       {sent: summed(`,"Release":"0.100","From":1`)},
 		"a later major one": {sent: summed(`,"Release":"1.0","From":1`)},
 		"an older one":      {sent: summed(`,"Release":"0.9","From":1`), tooOld: "0.9"},
