@@ -122,7 +122,7 @@ func (g *Group) apply(rd *raft.Ready) error {
 		}
 	}
 	g.reads.answer(rd.ReadStates)
-	g.endLeaderChecks(rd.ReadStates)
+	g.answerOwnChecks(rd.ReadStates)
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"github.com/raft/raft/internal/notify"
@@ -89,7 +90,8 @@ func (m *Member) Lead(ctx context.Context, id uint64) error {
 		_ = m.catchUp(ctx) // it may have just been added or promoted. After an error, the view is the best there is
 	}
 	w := watchdog{member: m, operator: true, other: id}
-	confirmed := make(chan struct{}, 1)
+	check := &engine.LeaderCheck{ID: rand.Uint64(), Leader: id, Confirmed: make(chan struct{}, 1)}
+	defer m.worker.Event(func(e *engine.Engine) { e.EndLeaderCheck(m.group, check) })
 	for {
 		view, changed := m.now()
 		if notify.IsClosed(m.ended) {
@@ -98,7 +100,7 @@ func (m *Member) Lead(ctx context.Context, id uint64) error {
 		switch _, known := view.Members.Addresses[id]; {
 		case view.Lead == id: // the view may name a leader that was replaced
 			w.need = needsAnswer
-			m.worker.Event(func(e *engine.Engine) { e.CheckLeader(m.group, id, confirmed) })
+			m.worker.Event(func(e *engine.Engine) { e.CheckLeader(m.group, check) })
 		case !known && len(view.Members.Addresses) > 0:
 			return fmt.Errorf("replica: member %d cannot lead: %w", id, engine.RefusedUnknown)
 		case view.Members.NonVoter(id):
@@ -109,7 +111,7 @@ func (m *Member) Lead(ctx context.Context, id uint64) error {
 			m.worker.Event(func(e *engine.Engine) { e.Transfer(m.group, id) })
 		}
 		select {
-		case <-confirmed:
+		case <-check.Confirmed:
 			return nil
 		case <-changed:
 		case <-time.After(m.host.cfg.Tick): // ask again: a new leader refuses until it has heard from the target
