@@ -20,8 +20,13 @@ RFC 3339, Unix seconds, and the times of "date", our commands and Go's log work 
 var errTime = errors.New(`write the time like "2026-03-01 14:05", 2026-03-01T14:05:00Z, "yesterday 14:05" or "10m ago"`)
 
 var (
-	// layoutsWithOffset are those of RFC 3339, also with a space, and of the names of backups.
-	layoutsWithOffset = []string{time.RFC3339, "2006-01-02 15:04:05Z07:00", "20060102T150405Z0700"}
+	layoutsWithOffset = []string{
+		time.RFC3339, "2006-01-02 15:04:05Z07:00",
+		// The names of backups have this one.
+		"20060102T150405Z0700",
+		// The command date prints these with -Iminutes and +%FT%T%z.
+		"2006-01-02T15:04Z07:00", "2006-01-02T15:04:05Z0700",
+	}
 	// wallLayouts may be followed by a zone.
 	wallLayouts = []string{
 		time.DateOnly, time.DateTime, "2006-01-02 15:04", "2006-01-02 3PM", "2006-01-02 3:04PM",
@@ -29,7 +34,8 @@ var (
 		"2006/01/02 15:04:05",
 		// The command date prints these, depending on its locale, and the last one with -R.
 		"Mon Jan 2 15:04:05 2006", "Mon Jan 2 3:04:05 PM 2006", "Mon 2 Jan 15:04:05 2006", "Mon 2 Jan 2006 3:04:05 PM",
-		"Mon, 2 Jan 2006 15:04:05",
+		"Mon 2 Jan 2006 15:04:05", "Monday 2 January 2006 3:04:05 PM", "Monday, 2 January, 2006 3:04:05 PM",
+		"2006-01-02T15:04:05", "Mon, 2 Jan 2006 15:04:05",
 	}
 )
 

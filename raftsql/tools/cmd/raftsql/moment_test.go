@@ -46,9 +46,16 @@ var moments = map[string]string{
 	"Sun Mar  1 02:05:00 PM CET 2026":   "2026-03-01T13:05:00Z",
 	"Sun  1 Mar 13:05:00 GMT 2026":      "2026-03-01T13:05:00Z",
 	"Sun 01 Mar 2026 01:05:00 PM UTC":   "2026-03-01T13:05:00Z",
+	"Sun 01 Mar 2026 14:05:00 CET":      "2026-03-01T13:05:00Z",
+	"2026-03-01T14:05:00 CET":           "2026-03-01T13:05:00Z",
+	"2026-03-01T14:05+01:00":            "2026-03-01T13:05:00Z",
+	"2026-03-01T14:05:00+0100":          "2026-03-01T13:05:00Z",
 	"Sun Mar  1 10:05:00 -03 2026":      "2026-03-01T13:05:00Z",
 	"Sun Mar  1 18:50:00 +0545 2026":    "2026-03-01T13:05:00Z",
 	"Sun, 01 Mar 2026 08:05:00 -0500":   "2026-03-01T13:05:00Z",
+
+	"Sunday 01 March 2026 02:05:00 PM CET":   "2026-03-01T13:05:00Z",
+	"Sunday, 01 March, 2026 02:05:00 PM CET": "2026-03-01T13:05:00Z",
 }
 
 // refusedMoments has a part of the error for each text.
@@ -58,7 +65,7 @@ var refusedMoments = map[string][]string{
 	"twice":          {"2026-04-05 01:45 Australia/Lord_Howe"},
 	"skipped":        {"2026-03-29 02:30"},
 	"no such year":   {"0001-01-01T00:00:00Z", "1000000h ago", "2262-01-02"},
-	"weekday":        {"Mon Mar 1 14:05:00 CET 2026"},
+	"weekday":        {"Mon Mar 1 14:05:00 CET 2026", "Monday 01 March 2026 02:05:00 PM CET"},
 	`like "90s ago"`: {"-10m ago", "1M ago", "2d ago", "an hour ago", "1 month ago", "10 ago"},
 	`another known zone: write the time like "2026-03-01 14:05 UTC"`: {
 		"2026-03-01 14:05 PST", "2026-03-01 14:05 CEST", "Sun Mar 1 14:05:00 CST 2026", "2026-03-01 14:05 Europe/Nowhere",
