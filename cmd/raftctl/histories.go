@@ -139,9 +139,9 @@ func (r rivals) checkOneHistory() error {
 }
 
 // mayHideHistory reports whether a report says too little for checkOneHistory, as those of raftctl 0.11 do.
-// A present report lacks the committed entry only if the log is unusable, or its snapshot is ahead of it.
+// A report of 0.14 lacks the committed entry only if the log is unusable, or its snapshot is ahead of it.
 func (l *stored) mayHideHistory() bool {
-	if l.Unusable != "" || l.CommittedEntry != nil {
+	if l.Format >= reportFormat || l.Unusable != "" || l.CommittedEntry != nil {
 		return false
 	}
 	return l.Log.Committed <= l.Log.LastIndex || l.Incomplete && !l.Contradicted

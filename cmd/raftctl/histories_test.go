@@ -61,7 +61,7 @@ func leaveDirectories(t *testing.T, events func(*testing.T, *simulated)) user {
 		save(t, dir+".json", report)
 		var logs []*stored
 		require.NoError(t, json.Unmarshal([]byte(report), &logs))
-		logs[0].Contradicted, logs[0].CommittedEntry = false, nil
+		logs[0].Format, logs[0].Contradicted, logs[0].CommittedEntry = 0, false, nil
 		save(t, dir+".old", string(must(json.Marshal(logs))))
 	}
 	return u
@@ -229,4 +229,15 @@ func TestRecoverShowsThatTheBackupIsNewer(t *testing.T) {
 	n := startAlone(t, 1, true)
 	operator(t, []string{n.url}).expect(0, "restore --yes backup")
 	require.Equal(t, 22, n.add(t, 0))
+}
+
+// The member has stopped after detecting data loss, and its snapshot is ahead of its log. So it has no committed entry.
+func TestReportThatIsWrittenAgainIsAccepted(t *testing.T) {
+	g := replica.GroupStatus{Status: replica.Status{
+		ID: 1, LastIndex: 5, Committed: 9, Warnings: []string{"data loss"}, Members: []replica.MemberStatus{{ID: 1}},
+	}}
+	l := newStored("server", "data", g)
+	require.False(t, l.mayHideHistory())
+	l.Format = 0
+	require.True(t, l.mayHideHistory())
 }

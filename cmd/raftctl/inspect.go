@@ -19,8 +19,12 @@ import (
 	"github.com/raft/raft/replica/admin"
 )
 
+const reportFormat = 1
+
 // stored describes the log of one group in one directory. A list of them is the output of inspect --json.
 type stored struct {
+	// Format is reportFormat, or 0 in a report of 0.14 or older.
+	Format  int      `json:"format"`
 	Machine string   `json:"machine"`
 	Dir     string   `json:"dir"`
 	Group   admin.ID `json:"group"`
@@ -102,6 +106,7 @@ func readLogs(path string) (logs []*stored, _ error) {
 // newStored describes the log of a group in the directory at path.
 func newStored(machine, path string, g replica.GroupStatus) *stored {
 	l := &stored{
+		Format:   reportFormat,
 		Machine:  machine,
 		Dir:      path,
 		Group:    admin.ID(g.Group),
