@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/ncruces/go-sqlite3 v0.38.0 // SQLite without cgo
-	github.com/raft/raft v0.0.0-20270104230746-b04039fe8ce2
+	github.com/raft/raft v0.0.0-20270105151513-dffdb88281c9
 	github.com/stretchr/testify v1.12.1 // tests: assertions
 )
 
@@ -14,5 +14,6 @@ require (
 	github.com/ncruces/julianday v1.0.0 // indirect
 	go.yaml.in/yaml/v3 v3.0.5 // indirect
 	golang.org/x/sys v0.50.0 // indirect
+	golang.org/x/text v0.44.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 )
