@@ -25,7 +25,7 @@ var layers = []string{
 }
 
 // foundations are the other packages that all layers may import, beside the standard library and protobuf.
-var foundations = []string{"", "progress", "raftlog", "raftpb", "internal/certchain", "internal/certname", "internal/checked", "internal/corehooks", "internal/confchange", "internal/fileread", "internal/loghooks", "internal/logqueue", "internal/notify", "internal/oserr", "internal/phrase", "internal/prefetch", "internal/reuse"}
+var foundations = []string{"", "progress", "raftlog", "raftpb", "internal/certchain", "internal/certname", "internal/checked", "internal/corehooks", "internal/confchange", "internal/fileread", "internal/loghooks", "internal/logqueue", "internal/metrics", "internal/notify", "internal/oserr", "internal/phrase", "internal/prefetch", "internal/processors", "internal/reuse"}
 
 // parse returns the files of a package, without its tests.
 func parse(t *testing.T, path string) (*token.FileSet, []*ast.File) {
@@ -81,7 +81,7 @@ func TestEveryPackageHasALayer(t *testing.T) {
 var pure = map[string][]string{
 	"bufio": nil, "bytes": nil, "cmp": nil, "crypto/sha256": nil, "encoding/binary": nil, "encoding/json": nil, "errors": nil,
 	"hash/crc32": nil, "io": nil, "maps": nil, "math": nil, "slices": nil, "strings": nil, "sync/atomic": nil, "unsafe": nil,
-	"fmt":          {"Appendln", "Errorf", "Sprintf"},
+	"fmt":          {"Appendln", "Errorf", "Sprintf", "Sscanf"},
 	"log/slog":     {"Level", "LevelDebug", "LevelError", "LevelInfo", "LevelWarn", "Logger"},
 	"context":      {"Background", "Canceled", "Context"},
 	"math/rand/v2": {"Rand"},
