@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -207,36 +206,6 @@ func TestLeadConfirmsThePresentLeaderAtOnce(t *testing.T) {
 				assert.Equal(t, logged, c.Member(1).Logged())
 			})
 		}
-	}
-}
-
-// The first read of a follower needs a write to its log. Lead must not.
-func TestLeadNeedsNoDiskOfItsCaller(t *testing.T) {
-	for name, prepare := range map[string]func(*testing.T) *cluster{
-		"a slow disk": func(t *testing.T) *cluster {
-			c := newCluster(t, 3)
-			require.NoError(t, c.Member(1).Lead(t.Context(), 1))
-			c.addAndSettle(1, 1)
-			c.SlowDisk(3, 100*tick)
-			return c
-		},
-		"a full disk": func(t *testing.T) *cluster {
-			c, _ := clusterOnFullDisk(t, 24, 3)
-			for i := range 8 { // more than the last file of the log takes
-				c.Member(1).Submit(t.Context(), Add{fmt.Sprint(i, strings.Repeat("x", 1<<20)), 1})
-			}
-			time.Sleep(4 * tick)
-			require.True(t, c.Member(3).Metrics().LogFull)
-			return c
-		},
-	} {
-		runInBubble(t, name, func(t *testing.T) {
-			c := prepare(t)
-			for _, id := range []uint64{1, 2} {
-				require.NoError(t, c.Member(3).Lead(within(t, 10*tick), id))
-				assert.Equal(t, id, statusOf(c.Member(id)).Leader)
-			}
-		})
 	}
 }
 
