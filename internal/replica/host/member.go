@@ -87,13 +87,15 @@ func (e *waitError) Unwrap() error { return e.cause }
 // explainTimeout limits the time to find out why a call took so long, after its context has ended.
 const explainTimeout = 20 * time.Millisecond
 
-// query returns the result of f, which runs on the member's worker. It returns the zero value if `stop` delivers first.
+// query returns the result of f, which runs on the member's worker. It returns the zero value if `stop` delivers first,
+// or the host ends: a worker does not run the events that wait when it ends.
 func query[T, S any](m *Member, stop <-chan S, f func(*engine.Engine) T) (result T) {
 	answer := make(chan T, 1)
 	if posted := m.worker.Event(func(e *engine.Engine) { answer <- f(e) }); posted {
 		select {
 		case result = <-answer:
 		case <-stop:
+		case <-m.host.Done():
 		}
 	}
 	return result
@@ -105,16 +107,16 @@ func (m *Member) explain() string { return m.explainCall(engine.CallCommand) }
 // explainCall returns why a call of this kind takes long.
 func (m *Member) explainCall(kind engine.CallKind) string {
 	answer := make(chan string, 1)
-	asked := m.worker.Event(func(*engine.Engine) { answer <- m.group.Explain(kind, m.host.cfg.Tick, m.runner.activity()) })
-	if !asked {
-		return "this member has stopped"
+	if asked := m.worker.Event(func(*engine.Engine) { answer <- m.group.Explain(kind, m.host.cfg.Tick, m.runner.activity()) }); asked {
+		select {
+		case why := <-answer:
+			return why
+		case <-time.After(explainTimeout):
+			return "this member is busy"
+		case <-m.host.Done():
+		}
 	}
-	select {
-	case why := <-answer:
-		return why
-	case <-time.After(explainTimeout):
-		return "this member is busy"
-	}
+	return "this member has stopped"
 }
 
 // Do gives a call to the engine, and waits until the call has ended. If this method returns an
