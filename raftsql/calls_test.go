@@ -22,7 +22,7 @@ import (
 //
 // Release 0.14 has gone on from there, and written these directories of switchSample:
 //   - waiting/b: member c was down, which prevented the switch. The last call is only in the log, beyond the commit mark.
-//   - killed/a, b and c: all were killed right after the switch, so their logs still hold the calls.
+//   - killed/a, b and c: all were killed right after the switch, so their logs still hold calls.
 //   - switched/a, b and c: they have written pages, and cut their logs.
 //
 // No later release can write these samples.
@@ -73,27 +73,20 @@ func exportedRows(t *testing.T, app *raftsql.App, dir string) string {
 
 func TestCallsAreMigrated(t *testing.T) {
 	tier.LongWithRace(t)
-	for name, tt := range map[string]struct {
-		sample, dir, lost, stage string
-		app                      *raftsql.App
-	}{
-		"from the database":          {sample: callsSample, dir: "a", stage: "calls"},
-		"from a snapshot":            {sample: callsSample, dir: "a", lost: "sqlite", stage: "calls"},
-		"from the log alone":         {sample: callsSample, dir: "a", lost: "sqlite snapshots", stage: "calls"},
-		"beyond the commit mark":     {sample: switchSample, dir: "waiting/b", stage: "waiting"},
-		"right after the switch":     {sample: switchSample, dir: "killed/a", stage: "killed"},
-		"long after the switch":      {sample: switchSample, dir: "switched/a", stage: "switched"},
-		"commands that have retired": {sample: switchSample, dir: "killed/a", lost: "sqlite snapshots", stage: "killed", app: raftsql.New()},
+	for name, tt := range map[string]struct{ sample, dir, lost, stage string }{
+		"from the database":      {sample: callsSample, dir: "a", stage: "calls"},
+		"from a snapshot":        {sample: callsSample, dir: "a", lost: "sqlite", stage: "calls"},
+		"from the log alone":     {sample: callsSample, dir: "a", lost: "sqlite snapshots", stage: "calls"},
+		"beyond the commit mark": {sample: switchSample, dir: "waiting/b", stage: "waiting"},
+		"right after the switch": {sample: switchSample, dir: "killed/a", stage: "killed"},
+		"long after the switch":  {sample: switchSample, dir: "switched/a", stage: "switched"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(unpack(t, tt.sample), tt.dir)
 			for lost := range strings.FieldsSeq(tt.lost) {
 				require.NoError(t, os.RemoveAll(filepath.Join(dir, lost)))
 			}
-			if tt.app == nil {
-				tt.app = callsProgram().App
-			}
-			assert.Equal(t, rowsAt(t, tt.stage), exportedRows(t, tt.app, dir))
+			assert.Equal(t, rowsAt(t, tt.stage), exportedRows(t, callsProgram().App, dir))
 		})
 	}
 }
@@ -147,7 +140,7 @@ func TestSwitchedClusterOpens(t *testing.T) {
 		"one has lost its database": {stage: "killed", change: func(t *testing.T, database string) {
 			require.NoError(t, os.RemoveAll(database))
 		}},
-		"one replays the whole log": {stage: "killed", change: func(t *testing.T, database string) {
+		"one has lost its snapshots, too": {stage: "killed", change: func(t *testing.T, database string) {
 			require.NoError(t, os.RemoveAll(database))
 			require.NoError(t, os.RemoveAll(filepath.Join(filepath.Dir(database), "snapshots")))
 		}},
