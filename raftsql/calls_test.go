@@ -22,6 +22,7 @@ import (
 //
 // Release 0.14 has gone on from there, and written these directories of switchSample:
 //   - waiting/b: member c was down, which prevented the switch. The last call is only in the log, beyond the commit mark.
+//     Without the file "applied", which a killed member lacks, nothing shows that this call is committed.
 //   - killed/a, b and c: all were killed right after the switch, so their logs still hold calls.
 //   - switched/a, b and c: they have written pages, and cut their logs.
 //
@@ -77,7 +78,7 @@ func TestCallsAreMigrated(t *testing.T) {
 		"from the database":      {sample: callsSample, dir: "a", stage: "calls"},
 		"from a snapshot":        {sample: callsSample, dir: "a", lost: "sqlite", stage: "calls"},
 		"from the log alone":     {sample: callsSample, dir: "a", lost: "sqlite snapshots", stage: "calls"},
-		"beyond the commit mark": {sample: switchSample, dir: "waiting/b", stage: "waiting"},
+		"beyond the commit mark": {sample: switchSample, dir: "waiting/b", lost: "snapshots/0/applied", stage: "waiting"},
 		"right after the switch": {sample: switchSample, dir: "killed/a", stage: "killed"},
 		"long after the switch":  {sample: switchSample, dir: "switched/a", stage: "switched"},
 	} {
