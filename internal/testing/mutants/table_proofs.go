@@ -35,7 +35,7 @@ var tableLateVotes = []Mutant{
 		Change:   "Any pre-candidate that has voted for itself counts late votes. A former leader wins its term again.",
 		Expected: rules(ElectionSafety),
 		Old:      "ofTerm = r.tally.ofTerm\n",
-		New:      "ofTerm = r.tally.ofTerm\n\tcase r.vote == r.id:\n\t\tofTerm = []ballot{{id: r.id, granted: true}}\n",
+		New:      "ofTerm = r.tally.ofTerm\n\tdefault:\n\t\tif r.vote == r.id {\n\t\t\tofTerm = []ballot{{id: r.id, granted: true}}\n\t\t}\n",
 	},
 	{
 		Number: "403a", Name: "late-votes-ignore-outgoing-voters", File: "slow_disk.go", Model: "late-votes-joint",
