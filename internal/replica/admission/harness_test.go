@@ -115,6 +115,8 @@ func (s servers) start(t *testing.T) *cluster {
 		require.NoError(t, m.Read(within(t, time.Minute), func(sleepy) {}))
 		require.NoError(t, m.Lead(within(t, time.Minute), 1))
 	}
+	// The load begins at the same moment between two ticks, however many round trips the setup has taken.
+	time.Sleep(time.Until(time.Now().Truncate(10 * time.Second).Add(10 * time.Second)))
 	time.Sleep(3 * time.Second)
 	c.called = c.membersOf(s.Called)
 	if c.called == nil {
