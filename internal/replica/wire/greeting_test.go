@@ -88,7 +88,7 @@ func TestOtherProtocolIsNotGarbled(t *testing.T) {
 func FuzzGreetingWithABurst(f *testing.F) {
 	f.Add(uint8(5), []byte{1, 2, 3})
 	f.Fuzz(func(t *testing.T, at uint8, burst []byte) {
-		sent := Greeting{From: 1, To: 2, CanCheck: true}
+		sent := Greeting{From: 1, To: 2, CanCheck: true, Current: true}
 		var b bytes.Buffer
 		require.NoError(t, WriteGreeting(&b, sent))
 		hit := b.Bytes()[int(at)%b.Len():]

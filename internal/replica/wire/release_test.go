@@ -28,12 +28,15 @@ func TestGreetingNamesItsRelease(t *testing.T) {
 
 func TestGreetingOfAnOldReleaseIsRefused(t *testing.T) {
 	summed := func(fields string) string { return firstField + fields + endAfter([]byte(firstField+fields)) }
-	for name, tt := range map[string]struct{ sent, tooOld string }{
-		"this release":      {sent: summed(`,"Release":"` + release + `","From":1`)},
+	for name, tt := range map[string]struct {
+		sent, tooOld string
+		current      bool
+	}{
+		"this release":      {sent: summed(`,"Release":"` + release + `","From":1`), current: true},
 		"the last release":  {sent: summed(`,"Release":"` + oldestRelease + `","From":1`)},
 		"0.14 names none":   {sent: summed(`,"From":1`)},
-		"a later one":       {sent: summed(`,"Release":"0.100","From":1`)},
-		"a later major one": {sent: summed(`,"Release":"1.0","From":1`)},
+		"a later one":       {sent: summed(`,"Release":"0.100","From":1`), current: true},
+		"a later major one": {sent: summed(`,"Release":"1.0","From":1`), current: true},
 		"an older one":      {sent: summed(`,"Release":"0.9","From":1`), tooOld: "0.9"},
 		"no checksum":       {sent: `{"From":1}`, tooOld: "0.7 or older"},
 	} {
@@ -42,6 +45,7 @@ func TestGreetingOfAnOldReleaseIsRefused(t *testing.T) {
 		if tt.tooOld == "" {
 			assert.NoError(t, err, name)
 			assert.EqualValues(t, 1, g.From, name)
+			assert.Equal(t, tt.current, g.Current, name)
 			continue
 		}
 		refusal, _ := errors.AsType[*TooOldError](err)
