@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -32,11 +33,13 @@ var (
 		"old leader, and copy that leader's snapshots again")
 	errWrongEnd = errors.New("the snapshot is newer than the end position passed to Move: stop writes to the old " +
 		"cluster, then pass the old leader's current LastIndex and CurrentTerm as the end position")
+	errNoBytes = errors.New("the newest snapshot is empty: copy the old leader's snapshots again, and check the FSM's " +
+		"Persist method. If the old cluster really has no data, skip Move")
 	errNotEmpty = errors.New("the target snapshot store is not empty, and a new snapshot could evict existing ones: use an empty store")
 )
 
 // Move migrates the state of a hashicorp/raft cluster to the new, unused cluster that m belongs to. The argument
-// from is the old leader's snapshot store, and Move restores its newest snapshot.
+// from is the old leader's snapshot store, and Move restores its newest snapshot, which must not be empty.
 //
 // end must hold the old leader's LastIndex and CurrentTerm after the last write. If your application adds an offset
 // to Log.Term, add the same offset to end.Term. scratch must wrap a new FSM, and is used to validate the snapshot.
@@ -66,12 +69,18 @@ func Move[M wrapping](ctx context.Context, m *replica.Member[M, Command, any], f
 		return err
 	}
 	defer state.Close()
+	content := bufio.NewReader(state)
+	if _, err := content.Peek(1); err == io.EOF {
+		return errNoBytes
+	} else if err != nil {
+		return err
+	}
 	last := replica.Position{Index: meta.Index, Term: max(meta.Term, end.Term)}
 	var header bytes.Buffer
 	if err := writeProgress(&header, progressAfter(last)); err != nil {
 		return err
 	}
-	return m.Restore(ctx, io.MultiReader(&header, state), scratch)
+	return m.RestoreRaw(ctx, io.MultiReader(&header, content), scratch)
 }
 
 // MoveBack exports the state for a migration back to hashicorp/raft. It writes a snapshot to the given store, which

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/rafttest"
@@ -134,6 +135,12 @@ func TestMoveIsRefused(t *testing.T) {
 		}, errNotNew},
 		{"writes after the snapshot", func(t *testing.T, old *oldMember, _ cluster) { old.write(t, "late") }, errStale},
 		{"no snapshot", func(t *testing.T, old *oldMember, _ cluster) { old.snapshots = newSnapshots(t) }, errNoFiles},
+		{"empty snapshot", func(t *testing.T, old *oldMember, _ cluster) {
+			old.snapshots = newSnapshots(t)
+			sink, err := old.snapshots.Create(raft.SnapshotVersionMax, old.end().Index, old.end().Term, raft.Configuration{}, 0, nil)
+			require.NoError(t, err)
+			require.NoError(t, sink.Close())
+		}, errNoBytes},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

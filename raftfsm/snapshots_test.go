@@ -59,7 +59,7 @@ func TestServiceGoesOnFromBareSnapshots(t *testing.T) {
 			require.NoError(t, persist(c.state(t), &bare, ""))
 			time.Sleep(time.Second)
 			c = startReplica(t)
-			require.NoError(t, c.Member(1).Restore(t.Context(), &bare, newMachine("")))
+			require.NoError(t, c.Member(1).RestoreRaw(t.Context(), &bare, newMachine("")))
 
 			files := newSnapshots(t)
 			_, err := MoveBack(t.Context(), c.Member(1), files)
@@ -85,7 +85,7 @@ func TestServiceGoesOnFromTheBareSnapshotOfALongLog(t *testing.T) {
 		require.NoError(t, persist(s.clone(), &bare, ""))
 		time.Sleep(time.Second)
 		c := startReplica(t)
-		require.NoError(t, c.Member(1).Restore(t.Context(), &bare, newMachine("")))
+		require.NoError(t, c.Member(1).RestoreRaw(t.Context(), &bare, newMachine("")))
 		c.checkService(t, "rebuilt")
 	})
 }

@@ -104,7 +104,7 @@ func TestMoveAfterRestartOfPersistentMember(t *testing.T) {
 					_, err := m.Do(t.Context(), Command{Data: []byte("key=used"), Former: tc.use == "former command"})
 					require.NoError(t, err)
 				case "bare restore":
-					require.NoError(t, m.Restore(t.Context(), strings.NewReader(`{"Values":{"key":"used"}}`), create(&database{})))
+					require.NoError(t, m.RestoreRaw(t.Context(), strings.NewReader(`{"Values":{"key":"used"}}`), create(&database{})))
 				}
 				if tc.compacted {
 					for _, leader := range []uint64{3, 2} {

@@ -7,6 +7,7 @@ import (
 	"reflect"
 
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/snapshot"
 )
 
 // Backup writes a checksummed copy of the state to w, while the member keeps applying commands. The backup includes
@@ -22,8 +23,8 @@ func (m *Member[M, C, R]) Backup(ctx context.Context, w io.Writer) error {
 	return m.member.Backup(ctx, w)
 }
 
-// Restore replaces the state of all members with the contents of r. r holds either a backup of any cluster, or a
-// raw snapshot as written by Machine.Snapshot. The membership does not change. Contexts returned by
+// Restore replaces the state of all members with the backup in r, which may come from any cluster. It rejects
+// any other input: see [Member.RestoreRaw]. The membership does not change. Contexts returned by
 // [Member.Leading] are cancelled. For what to do before and after a restore, see
 // https://github.com/raft/raft/blob/main/docs/operate/restore-checklist.md.
 //
@@ -35,8 +36,7 @@ func (m *Member[M, C, R]) Backup(ctx context.Context, w io.Writer) error {
 // The errors are like those of [Member.Do]. Cancelling ctx does not interrupt a blocked call of r.Read.
 //
 // If this member crashes during the restore, the cluster resumes commands after about 2 seconds. If the transfer
-// stalls for 30 seconds, Restore fails without effect. If the input ends like a backup but has no valid backup
-// header, Restore rejects it as a corrupt backup, instead of treating it as a raw snapshot.
+// stalls for 30 seconds, Restore fails without effect.
 func (m *Member[M, C, R]) Restore(ctx context.Context, r io.Reader, scratch M) error {
 	switch own, other := reflect.ValueOf(m.typed.Machine), reflect.ValueOf(scratch); {
 	case !other.IsValid() || isReference(other) && other.IsNil():
@@ -46,6 +46,13 @@ func (m *Member[M, C, R]) Restore(ctx context.Context, r io.Reader, scratch M) e
 	}
 	typed := m.typed.With(scratch)
 	return m.member.Restore(ctx, r, &typed)
+}
+
+// RestoreRaw is like [Member.Restore], but also takes a raw snapshot, as written by Machine.Snapshot. Use it to import
+// existing data. A raw snapshot has no header and no checksums, so only scratch's Restore method can tell it from a
+// wrong or truncated file. Empty input is rejected.
+func (m *Member[M, C, R]) RestoreRaw(ctx context.Context, r io.Reader, scratch M) error {
+	return m.Restore(snapshot.AllowRaw(ctx), r, scratch)
 }
 
 // sharesState reports whether two machines of one type refer to the same data, and to no other.

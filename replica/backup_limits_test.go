@@ -60,7 +60,7 @@ func TestCommandsGoOnAfterTheCallerOfRestoreIsRestarted(t *testing.T) {
 			c := newCluster(t, 3, paced(5*time.Millisecond))
 			require.NoError(t, c.Member(1).Lead(t.Context(), 1))
 			result := make(chan error, 1)
-			go func(m *counterMember) { result <- m.Restore(t.Context(), bytes.NewReader(bareState(9)), Counters{}) }(c.Member(2))
+			go func(m *counterMember) { result <- m.RestoreRaw(t.Context(), bytes.NewReader(bareState(9)), Counters{}) }(c.Member(2))
 			for c.Member(1).Status().Restoring == 0 {
 				time.Sleep(100 * time.Microsecond)
 			}
@@ -81,7 +81,7 @@ func TestCommandsGoOnAfterTheCallerOfRestoreIsRestarted(t *testing.T) {
 func TestRestoreOnAFullDiskMatchesErrFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := clusterOnFullDisk(t, 64, 2)
-		err := c.Member(2).Restore(within(t, time.Minute), bytes.NewReader(bareState(9)), Counters{})
+		err := c.Member(2).RestoreRaw(within(t, time.Minute), bytes.NewReader(bareState(9)), Counters{})
 		require.ErrorIs(t, err, replica.ErrNoEffect)
 		assert.ErrorIs(t, err, replica.ErrFull)
 	})
@@ -107,7 +107,7 @@ func TestRestoreThatDoesNotFit(t *testing.T) {
 			}
 			require.NoError(t, c.Member(1).Lead(t.Context(), 1))
 			c.add(1, 1)
-			err := c.Member(1).Restore(within(t, 20*time.Second), bytes.NewReader(stateOfSize(9, tt.mib)), Counters{})
+			err := c.Member(1).RestoreRaw(within(t, 20*time.Second), bytes.NewReader(stateOfSize(9, tt.mib)), Counters{})
 			if errors.Is(err, replica.ErrNoEffect) {
 				assert.ErrorIs(t, err, replica.ErrFull)
 			}
@@ -142,7 +142,7 @@ func TestRestoreGetsItsTurnUnderLoad(t *testing.T) {
 				})
 			}
 			time.Sleep(50 * tick)
-			assert.NoError(t, c.Member(on).Restore(within(t, 600*tick), strings.NewReader(`{"visits": 7}`), Counters{}))
+			assert.NoError(t, c.Member(on).RestoreRaw(within(t, 600*tick), strings.NewReader(`{"visits": 7}`), Counters{}))
 			stop()
 			load.Wait()
 		})
@@ -158,7 +158,7 @@ func TestCloseEndsTheUseOfDirByRestore(t *testing.T) {
 		c.add(1, 1)
 		r, w := io.Pipe()
 		defer w.Close()
-		go func() { _ = m.Restore(t.Context(), r, Counters{}) }()
+		go func() { _ = m.RestoreRaw(t.Context(), r, Counters{}) }()
 		synctest.Wait()
 		require.NoError(t, m.Close())
 		left, _ := c.Disk(1).List(filepath.Join(c.Dir(1), "snapshots", "0"))
@@ -191,7 +191,7 @@ func TestOwnMachineAsScratchInAStruct(t *testing.T) {
 		m := rafttest.NewCluster(t, 1, func(string) hashed { return own }).Member(1)
 		_, err := m.Do(t.Context(), Add{"visits", 1})
 		require.NoError(t, err)
-		require.ErrorIs(t, m.Restore(t.Context(), strings.NewReader("garbage"), own), replica.ErrNoEffect)
+		require.ErrorIs(t, m.RestoreRaw(t.Context(), strings.NewReader("garbage"), own), replica.ErrNoEffect)
 		require.NoError(t, m.Read(t.Context(), func(h hashed) { assert.Equal(t, 1, h.Counters["visits"]) }))
 	})
 }
@@ -209,7 +209,7 @@ func (s titled) Restore(r io.Reader) error {
 func TestBareStateThatResemblesABackup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := rafttest.NewCluster(t, 1, func(string) titled { return titled{Counters{}} }).Member(1)
-		assert.NoError(t, m.Restore(t.Context(), strings.NewReader("#backup\n{}"), titled{Counters{}}))
+		assert.NoError(t, m.RestoreRaw(t.Context(), strings.NewReader("#backup\n{}"), titled{Counters{}}))
 	})
 }
 
@@ -227,7 +227,7 @@ func TestCallsOnADistantNonVoter(t *testing.T) {
 			require.NoError(t, err)
 			require.NoError(t, m.Read(within(t, 10*time.Second), func(Counters) {}))
 			assert.NoError(t, m.Verify(within(t, 10*time.Second)))
-			assert.NoError(t, m.Restore(within(t, 10*time.Second), strings.NewReader("{}"), Counters{}))
+			assert.NoError(t, m.RestoreRaw(within(t, 10*time.Second), strings.NewReader("{}"), Counters{}))
 			far.Store(false)
 			time.Sleep(time.Second)
 		})
@@ -289,7 +289,7 @@ func TestRestoreGetsItsTurnBesideSubmit(t *testing.T) {
 				}
 			})
 			time.Sleep(time.Second)
-			assert.NoError(t, m.Restore(within(t, 2*time.Minute), strings.NewReader(`{"visits": 7}`), unhurried{Counters{}}))
+			assert.NoError(t, m.RestoreRaw(within(t, 2*time.Minute), strings.NewReader(`{"visits": 7}`), unhurried{Counters{}}))
 			stop()
 			load.Wait()
 		})
@@ -306,7 +306,7 @@ func TestGroupStartsAgainBesideABlockedRestore(t *testing.T) {
 		add(t, m, 1)
 		r, w := io.Pipe()
 		defer w.Close()
-		go func() { _ = m.Restore(t.Context(), r, Counters{}) }()
+		go func() { _ = m.RestoreRaw(t.Context(), r, Counters{}) }()
 		synctest.Wait()
 		require.NoError(t, m.Close())
 		_, err = replica.Start(t.Context(), h, replica.Group{ID: 1}, Counters{})
@@ -333,7 +333,7 @@ func TestRestoreKeepsItsDeadlineUnderLeading(t *testing.T) {
 				ctx, err = m.Leading(ctx)
 				require.NoError(t, err)
 			}
-			_ = m.Restore(ctx, strings.NewReader("{}"), slowRestore{Counters: Counters{}})
+			_ = m.RestoreRaw(ctx, strings.NewReader("{}"), slowRestore{Counters: Counters{}})
 			assert.Less(t, time.Since(began), 2*time.Second)
 			time.Sleep(time.Minute)
 		})
@@ -351,7 +351,7 @@ func TestSecondRestoreSaysWhatItWaitsFor(t *testing.T) {
 		var both sync.WaitGroup
 		for _, id := range []uint64{2, 3} {
 			both.Go(func() {
-				assert.NoError(t, c.Member(id).Restore(within(t, time.Minute), bytes.NewReader(bareState(int(id))), Counters{}))
+				assert.NoError(t, c.Member(id).RestoreRaw(within(t, time.Minute), bytes.NewReader(bareState(int(id))), Counters{}))
 			})
 		}
 		both.Wait()

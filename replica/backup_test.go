@@ -51,7 +51,7 @@ func TestRestoreReplacesTheStateOfAllMembers(t *testing.T) {
 	for _, on := range []uint64{1, 2} {
 		runInBubble(t, fmt.Sprint("on member ", on), func(t *testing.T) {
 			source, c := newCluster(t, 1), newCluster(t, 3)
-			require.NoError(t, source.Member(1).Restore(t.Context(), bytes.NewReader(bareState(40)), Counters{}))
+			require.NoError(t, source.Member(1).RestoreRaw(t.Context(), bytes.NewReader(bareState(40)), Counters{}))
 			source.add(1, 41)
 
 			require.NoError(t, c.Member(1).Lead(t.Context(), 1))
@@ -102,8 +102,9 @@ func TestRestoreRefusesBadInput(t *testing.T) {
 		}
 		refuses(bytes.NewReader(slices.Concat(good, good)), Counters{}, "further bytes follow")
 		refuses(strings.NewReader("\x1f\x8b packed"), Counters{}, "the input is not a backup")
+		refuses(bytes.NewReader(good[512:]), Counters{}, "the input is not a backup")
 		refuses(bytes.NewReader(backupOf(t, rafttest.NewCluster(t, 1, newJournal).Member(1))[:]), nil, "scratch is nil")
-		refuses(io.MultiReader(bytes.NewReader(bareState(1)), iotest.ErrReader(errors.New("link down"))), Counters{}, "link down")
+		refuses(io.MultiReader(bytes.NewReader(good[:100<<10]), iotest.ErrReader(errors.New("link down"))), Counters{}, "link down")
 		var own Counters
 		require.NoError(t, c.Member(1).Read(t.Context(), func(c Counters) { own = c }))
 		refuses(bytes.NewReader(good), own, "scratch argument is this member's live state machine")
@@ -111,6 +112,45 @@ func TestRestoreRefusesBadInput(t *testing.T) {
 		assert.Equal(t, last, statusOf(c.Member(1)).LastIndex)
 		left, _ := c.Disk(1).List(filepath.Join(c.Dir(1), "snapshots", "0"))
 		assert.Empty(t, left)
+	})
+}
+
+// Counters would read each of these inputs without an error, except for the last three.
+func TestRawSnapshotNeedsItsOwnCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		m := c.Member(1)
+		c.add(1, 1)
+		backup := string(backupOf(t, m))
+		for _, tt := range []struct {
+			input     string
+			isBackup  bool
+			visits    int
+			rawReason string
+		}{
+			{input: `{"status": 401}`},
+			{input: `{"visits": 7}`, visits: 7},
+			{input: backup, isBackup: true, visits: 1},
+			{input: "", rawReason: "the file is empty"},
+			{input: "garbage", rawReason: "failed to restore this raw snapshot"},
+			{input: backup[:len(backup)-1], rawReason: "the backup is corrupt"},
+		} {
+			before := c.visits(1)
+			if err := m.Restore(t.Context(), strings.NewReader(tt.input), Counters{}); tt.isBackup {
+				require.NoError(t, err)
+			} else {
+				require.ErrorIs(t, err, replica.ErrNoEffect, tt.input)
+				require.Equal(t, before, c.visits(1))
+			}
+			if err := m.RestoreRaw(t.Context(), strings.NewReader(tt.input), Counters{}); tt.rawReason == "" {
+				require.NoError(t, err)
+				require.Equal(t, tt.visits, c.visits(1))
+			} else {
+				require.ErrorIs(t, err, replica.ErrNoEffect)
+				require.ErrorContains(t, err, tt.rawReason)
+				require.Equal(t, before, c.visits(1))
+			}
+		}
 	})
 }
 
@@ -152,7 +192,7 @@ func TestRestoreIsWholeOrAbsent(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
 				first, result := statusOf(c.Member(1)).LastIndex, make(chan error, 1)
-				go func(m *counterMember) { result <- m.Restore(ctx, bytes.NewReader(bareState(100)), Counters{}) }(c.Member(2))
+				go func(m *counterMember) { result <- m.RestoreRaw(ctx, bytes.NewReader(bareState(100)), Counters{}) }(c.Member(2))
 				for c.Member(1).Status().LastIndex <= first+uint64(pieces) {
 					time.Sleep(100 * time.Microsecond)
 				}
@@ -207,7 +247,7 @@ func TestCommandsWaitForARestore(t *testing.T) {
 				}
 			})
 		}
-		require.NoError(t, c.Member(c.Leader()%3+1).Restore(within(t, time.Second), bytes.NewReader(bareState(1e9)), Counters{}))
+		require.NoError(t, c.Member(c.Leader()%3+1).RestoreRaw(within(t, time.Second), bytes.NewReader(bareState(1e9)), Counters{}))
 		writers.Wait()
 		assert.EqualValues(t, 1e9+after.Load(), c.visits(1))
 	})
@@ -219,7 +259,7 @@ func TestRestoreEndsLeadingContexts(t *testing.T) {
 		m := c.Member(c.Leader())
 		lead, err := m.Leading(t.Context())
 		require.NoError(t, err)
-		require.NoError(t, m.Restore(lead, strings.NewReader(`{"visits": 7}`), Counters{}))
+		require.NoError(t, m.RestoreRaw(lead, strings.NewReader(`{"visits": 7}`), Counters{}))
 		<-lead.Done()
 		assert.ErrorIs(t, context.Cause(lead), replica.ErrDeposed)
 		_, err = m.Do(context.WithoutCancel(lead), Add{"visits", 1})
@@ -280,7 +320,7 @@ func TestPersistentMachineFinishesAnInterruptedRestore(t *testing.T) {
 		c := rafttest.NewCluster(t, 1, func(string) *fragile { return db })
 		_, err := c.Member(1).Do(t.Context(), Add{"visits", 1})
 		require.NoError(t, err)
-		err = c.Member(1).Restore(t.Context(), strings.NewReader(`{"visits": 7}`), &fragile{Counters: Counters{}})
+		err = c.Member(1).RestoreRaw(t.Context(), strings.NewReader(`{"visits": 7}`), &fragile{Counters: Counters{}})
 		require.ErrorIs(t, err, replica.ErrUnknownOutcome)
 		c.Crash(1)
 		sum, err := c.Start(1).Do(t.Context(), Add{"visits", 1})

@@ -116,7 +116,7 @@ func (m *tape) Snapshot() (func(io.Writer) error, error) {
 func restoreTape(t *testing.T, m *tapeMember, size int) error {
 	scratch := tapeOptions{}.new(t)
 	_, _ = scratch.Applied()
-	return m.Restore(within(t, time.Minute), strings.NewReader(strings.Repeat("b", size)), scratch)
+	return m.RestoreRaw(within(t, time.Minute), strings.NewReader(strings.Repeat("b", size)), scratch)
 }
 
 func record(t *testing.T, m *tapeMember, size int) {
@@ -243,7 +243,7 @@ func TestSnapshotThatIsPacedGivesWayToARestore(t *testing.T) {
 		require.NoError(t, err)
 		ended := inBackground(func() error { return m.Snapshot(within(t, time.Minute)) })
 		time.Sleep(time.Second)
-		require.NoError(t, m.Restore(within(t, time.Second), strings.NewReader("{}"), Counters{}))
+		require.NoError(t, m.RestoreRaw(within(t, time.Second), strings.NewReader("{}"), Counters{}))
 		assert.NoError(t, <-ended, "the restored state is a newer snapshot")
 	})
 }

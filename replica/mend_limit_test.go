@@ -131,7 +131,7 @@ func TestRestoreRepairsADamagedMajority(t *testing.T) {
 			c.report(2, 3)
 			c.count = 77
 			state := strings.NewReader("77" + strings.Repeat(" ", size))
-			require.NoError(t, c.Member(1).Restore(within(t, time.Minute), state, &rotting{}))
+			require.NoError(t, c.Member(1).RestoreRaw(within(t, time.Minute), state, &rotting{}))
 			c.cure()
 			c.requireMended()
 		})
@@ -156,7 +156,7 @@ func TestDamagedMajorityWithFullDisksRefusesWrites(t *testing.T) {
 			c.count++ // if not now, then once there is disk space
 		}
 		require.ErrorIs(t, err, replica.ErrFull)
-		require.ErrorIs(t, c.Member(1).Restore(t.Context(), strings.NewReader("77"), &rotting{}), replica.ErrFull)
+		require.ErrorIs(t, c.Member(1).RestoreRaw(t.Context(), strings.NewReader("77"), &rotting{}), replica.ErrFull)
 
 		setCapacity(c.Disk(2), 0)
 		setCapacity(c.Disk(3), 0)

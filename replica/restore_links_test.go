@@ -104,7 +104,7 @@ func TestRestoreEndsOnAnyLink(t *testing.T) {
 	} {
 		runInBubble(t, name, func(t *testing.T) {
 			c := tt.links.begin(t)
-			require.NoError(t, c.Member(2).Restore(within(t, tt.within), stateOfKiB(7, tt.kib), Counters{}))
+			require.NoError(t, c.Member(2).RestoreRaw(within(t, tt.within), stateOfKiB(7, tt.kib), Counters{}))
 			assert.Equal(t, []int{7, 7}, []int{c.visits(1), c.visits(3)})
 			assert.Less(t, float64(tt.links.sent.Load())/float64(tt.kib<<10), tt.copies)
 		})
@@ -127,7 +127,7 @@ func TestRestoreThatCannotEndReleasesTheCommands(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			result := make(chan error, 1)
-			go func() { result <- c.Member(2).Restore(ctx, bytes.NewReader(stateOfSize(7, 2)), Counters{}) }()
+			go func() { result <- c.Member(2).RestoreRaw(ctx, bytes.NewReader(stateOfSize(7, 2)), Counters{}) }()
 			time.Sleep(10 * time.Second)
 			if tt.givesUp {
 				cancel()

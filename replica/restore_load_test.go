@@ -37,7 +37,7 @@ func TestRestoreEndsWhileCommandsTakeAllSlots(t *testing.T) {
 		runInBubble(t, name, func(t *testing.T) {
 			c := (&links{rate: 1e6}).begin(t)
 			m, result := c.Member(on), make(chan error, 1)
-			go func() { result <- m.Restore(within(t, time.Minute), stateOfKiB(7, 2<<10), Counters{}) }()
+			go func() { result <- m.RestoreRaw(within(t, time.Minute), stateOfKiB(7, 2<<10), Counters{}) }()
 			for m.Status().Restoring == 0 {
 				time.Sleep(time.Millisecond)
 			}
@@ -60,7 +60,7 @@ func TestSnapshotRateDoesNotSlowARestore(t *testing.T) {
 		c := newCluster(t, 3, func(cfg *replica.Config) { cfg.SnapshotRate = 1 << 20 })
 		c.add(1, 1)
 		soon := within(t, time.Second)
-		require.NoError(t, c.Member(1).Restore(soon, stateOfKiB(7, 4<<10), Counters{}))
+		require.NoError(t, c.Member(1).RestoreRaw(soon, stateOfKiB(7, 4<<10), Counters{}))
 		for id := range uint64(3) {
 			_, err := c.Member(id+1).Do(soon, Add{"visits", 1})
 			assert.NoError(t, err)

@@ -81,7 +81,7 @@ func TestRestoreFitsIntoTheStatedRoom(t *testing.T) {
 				require.NoError(t, c.Stop(3))
 			}
 			for range tt.restores {
-				require.NoError(t, c.Member(2).Restore(within(t, time.Minute), bytes.NewReader(state), &ballast{}))
+				require.NoError(t, c.Member(2).RestoreRaw(within(t, time.Minute), bytes.NewReader(state), &ballast{}))
 				if tt.lags {
 					c.Start(3)
 				}
@@ -100,7 +100,7 @@ func TestOthersGoOnIfTheLeaderCannotStoreARestoredState(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := clusterWithRoom(t, 1, 62<<20)
-		require.NoError(t, c.Member(2).Restore(within(t, time.Minute), bytes.NewReader(make([]byte, 32<<20)), &ballast{}))
+		require.NoError(t, c.Member(2).RestoreRaw(within(t, time.Minute), bytes.NewReader(make([]byte, 32<<20)), &ballast{}))
 		size, err := c.Member(3).Do(within(t, 100*time.Millisecond), 0)
 		require.NoError(t, err)
 		assert.EqualValues(t, 32<<20, size)

@@ -127,7 +127,7 @@ func TestRepeatedAddWaitsForNoRestore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := (&links{rate: 400e3}).begin(t)
 		restored := make(chan error)
-		go func() { restored <- c.Member(1).Restore(t.Context(), stateOfKiB(7, 2<<10), Counters{}) }()
+		go func() { restored <- c.Member(1).RestoreRaw(t.Context(), stateOfKiB(7, 2<<10), Counters{}) }()
 		time.Sleep(2 * time.Second)
 		for id := range c.running {
 			assert.NoError(t, c.Member(id).Add(within(t, 2*time.Second), 3, c.Address(3)))

@@ -138,7 +138,7 @@ func TestOperatorCallsGiveUp(t *testing.T) {
 				"Backup":   func() error { return m.Backup(within(t, time.Hour), io.Discard) },
 				"Snapshot": func() error { return m.Snapshot(ctx) },
 				"Verify":   func() error { return m.Verify(ctx) },
-				"Restore":  func() error { return m.Restore(ctx, strings.NewReader("state"), &pausingSink{pause: func() {}}) },
+				"Restore":  func() error { return m.RestoreRaw(ctx, strings.NewReader("state"), &pausingSink{pause: func() {}}) },
 				"Add":      func() error { return m.Add(ctx, 4, c.Address(4)) },
 				"Replace":  func() error { return m.Replace(ctx, 2, 5, c.Address(5)) },
 				"Move":     func() error { return m.Move(ctx, 2, c.Address(2)) },

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"net/url"
 	"strconv"
 	"strings"
 
@@ -107,13 +108,13 @@ func (s *session) changeAt(ctx context.Context, a *remote.Answer, route string, 
 		return err
 	}
 	p := s.StartProgress(func(int64) string { return "waiting for " + a.URL.Host })
-	return s.post(ctx, a, route, bytes.NewReader(body), p)
+	return s.post(ctx, a, route, nil, bytes.NewReader(body), p)
 }
 
 // post makes a call that may change the cluster, ends p, and prints the result.
-func (s *session) post(ctx context.Context, a *remote.Answer, route string, body io.Reader, p *cli.Progress) error {
+func (s *session) post(ctx context.Context, a *remote.Answer, route string, parameters url.Values, body io.Reader, p *cli.Progress) error {
 	var result admin.Result
-	err := s.Post(ctx, a, route, nil, body, &result)
+	err := s.Post(ctx, a, route, parameters, body, &result)
 	p.End()
 	if err == nil {
 		s.Printf("%s\n", result.Message)

@@ -45,7 +45,7 @@ func TestBackupTurnsToAnotherMember(t *testing.T) {
 	balancer.Handle("/raft/", n[1].failingHandler(half))
 	balancer.Handle("/raft/progress", n[2].failingHandler(nil))
 	u.expect(cli.ExitFailed, "backup b --url "+serve(t, balancer), "that member's logging output")
-	u.expect(cli.ExitFailed, "backup - --url "+broken+","+n[2].url)
+	u.expect(cli.ExitFailed, "backup - --url "+serve(t, n[1].failingHandler(half))+","+n[2].url)
 	require.Equal(t, []string{"d1", "d2", "d3"}, must(filepath.Glob("*")))
 	for _, bad := range []string{full, broken} {
 		u.expect(0, "backup b --force --url "+bad+","+n[2].url, "Trying "+n[2].url)

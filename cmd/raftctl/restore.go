@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"os"
 	"path/filepath"
 	"time"
@@ -16,9 +17,9 @@ import (
 	"github.com/raft/raft/internal/replica/snapshot"
 )
 
-var errNotBare = fmt.Errorf("%w. If it is a raw snapshot of the state machine, use --bare", errNoBackup)
+var errNotBare = fmt.Errorf("%w. If it is a raw snapshot of the state machine, use --bare", snapshot.ErrNoBackup)
 
-// requireBackup checks that a stream begins like a backup. The member would take any other bytes for a bare state.
+// requireBackup checks that a stream begins like a backup. A member of 0.14 would take any other bytes for a raw snapshot.
 func requireBackup(r io.Reader) (io.Reader, error) {
 	in := bufio.NewReader(r)
 	const enoughToRecognize = 64 // bytes
@@ -26,9 +27,8 @@ func requireBackup(r io.Reader) (io.Reader, error) {
 	if err != nil && err != io.EOF {
 		return nil, err
 	}
-	b, err := snapshot.ReadBackup(io.Discard, bytes.NewReader(first))
-	lacksHeader := b == nil && err == nil
-	if lacksHeader && !isDatabase(in) {
+	_, err = snapshot.ReadBackup(io.Discard, bytes.NewReader(first))
+	if errors.Is(err, snapshot.ErrNoBackup) && !isDatabase(in) {
 		return nil, errNotBare
 	}
 	return in, nil
@@ -55,10 +55,10 @@ func (s *session) examine(f *os.File) (source, error) {
 	}
 	checked, err := s.scan(namedLike(f, io.NewSectionReader(f, 0, info.Size())), "checked")
 	about := checked.String()
-	if errors.Is(err, errNoBackup) && s.bare {
+	if errors.Is(err, snapshot.ErrNoBackup) && s.bare {
 		about = "a raw snapshot of " + size(info.Size())
 		err = nil
-	} else if errors.Is(err, errNoBackup) {
+	} else if errors.Is(err, snapshot.ErrNoBackup) {
 		err = errNotBare
 	}
 	return source{f, fmt.Sprintf("%s (%s)", f.Name(), about), info.Size()}, err
@@ -101,7 +101,11 @@ func (s *session) restore(ctx context.Context, args []string) error {
 		}
 	}
 	p := s.StartProgress(from.progress)
-	return s.post(ctx, a, "restore", io.TeeReader(from, p), p)
+	parameters := url.Values{}
+	if s.bare {
+		parameters.Set("bare", "true")
+	}
+	return s.post(ctx, a, "restore", parameters, io.TeeReader(from, p), p)
 }
 
 // confirmRestore returns nil if the user has confirmed the restore, and either the present state is saved, or the user

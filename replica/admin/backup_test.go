@@ -22,6 +22,24 @@ import (
 	"github.com/raft/raft/replica/admin"
 )
 
+// "curl -o FILE" without -f saves the handler's own error as the backup.
+func TestRestoreTakesARawSnapshotOnlyWithBare(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, options := newCluster(t), withToken
+		options.Restore = func(ctx context.Context, _ uint64, r io.Reader) error {
+			return c.Member(2).Restore(ctx, io.LimitReader(r, 1<<20), newSum(""))
+		}
+		on := client{t, admin.Handler(c.Member(2), options)}
+		for _, route := range []string{"restore", "restore?bare=false"} {
+			e := decode[admin.Error](t, on.send(http.MethodPost, route, `{"error": "no token"}`), http.StatusConflict)
+			require.Contains(t, e.Message, "not a backup")
+			require.Equal(t, 1, c.do(0))
+		}
+		decode[admin.Result](t, on.send(http.MethodPost, "restore?bare=true", `{"Total": 3}`), http.StatusOK)
+		require.Equal(t, 3, c.do(0))
+	})
+}
+
 func TestBackupAndRestore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, options := newCluster(t), withToken

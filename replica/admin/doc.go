@@ -24,7 +24,7 @@
 //	POST snapshot            Result
 //	POST verify              Result
 //	GET  backup              the backup
-//	POST restore    backup   Result
+//	POST restore    backup   Result. With the parameter bare=true, the body may be a raw snapshot
 //	POST shell      SQL      the result of Options.Shell, within 30 seconds by default. Parameter: write=true
 //
 // For example:

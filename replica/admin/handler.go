@@ -43,8 +43,9 @@ type Options struct {
 	// too.
 	Private bool
 
-	// Restore enables the "restore" route. The function must call replica.Member.Restore with r and a new state
-	// machine. On a Host, it must use the member of the given group.
+	// Restore enables the "restore" route. The function must call replica.Member.Restore with ctx, r and a new state
+	// machine. On a Host, it must use the member of the given group. If the request has the parameter bare=true, ctx
+	// makes that call act like RestoreRaw.
 	Restore func(ctx context.Context, group uint64, r io.Reader) error
 
 	// Shell enables the "shell" route, which runs SQL scripts. Set it to the Shell method of a raftsql.DB. A

@@ -70,8 +70,11 @@ func lookup(ctx context.Context, member *replica.Member[*machine, []byte, sm.Res
 	return answer, errors.Join(readErr, err)
 }
 
-// exported turns the bytes of SaveSnapshot into an argument for Member.Restore.
+// exported turns the bytes of SaveSnapshot into an argument for Member.RestoreRaw.
 func exported(lastIndex uint64, state []byte) io.Reader {
+	if len(state) == 0 {
+		return bytes.NewReader(nil) // RestoreRaw rejects that, but would take the index alone
+	}
 	return bytes.NewReader(append(binary.BigEndian.AppendUint64(nil, lastIndex), state...))
 }
 

@@ -93,7 +93,8 @@ func TestMoveAndWayBackApplyEachCommandOnce(t *testing.T) {
 		var state any
 		synctest.Test(t, func(t *testing.T) {
 			c := rafttest.NewCluster(t, 3, create, quiet, func(cfg *replica.Config) { cfg.SnapshotBytes = 200 })
-			require.NoError(t, c.Member(1).Restore(t.Context(), exported(1000, []byte(`{"Count": 700, "Last": 1000}`)), create("")))
+			require.ErrorContains(t, c.Member(1).RestoreRaw(t.Context(), exported(1000, nil), create("")), "the file is empty")
+			require.NoError(t, c.Member(1).RestoreRaw(t.Context(), exported(1000, []byte(`{"Count": 700, "Last": 1000}`)), create("")))
 			for i := range 100 {
 				result, err := c.Member(2).Do(t.Context(), []byte("count"))
 				require.NoError(t, err)

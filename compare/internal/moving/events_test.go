@@ -16,7 +16,7 @@ type cluster = rafttest.Cluster[*machine, []byte, sm.Result]
 
 func moved(t *testing.T, create func(string) *machine) *cluster {
 	c := rafttest.NewCluster(t, 3, create, quiet)
-	require.NoError(t, c.Member(1).Restore(t.Context(), exported(1000, []byte(`{"Count": 700, "Last": 1000}`)), create("")))
+	require.NoError(t, c.Member(1).RestoreRaw(t.Context(), exported(1000, []byte(`{"Count": 700, "Last": 1000}`)), create("")))
 	return c
 }
 

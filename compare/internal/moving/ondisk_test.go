@@ -74,7 +74,7 @@ func TestRecipeForDragonboatAppliesEachCommandOnce(t *testing.T) {
 				want++
 				require.Equal(t, want, got, step)
 			}
-			require.NoError(t, c.Member(1).Restore(t.Context(), state, &ported{disk: &tallyDisk{}}))
+			require.NoError(t, c.Member(1).RestoreRaw(t.Context(), state, &ported{disk: &tallyDisk{}}))
 			count()
 			synctest.Wait()
 			durable := *disk

@@ -86,8 +86,15 @@ func (m *Member) checkBackup(ctx context.Context, r io.Reader, spool *snapshot.S
 			return progress.Write(b)
 		}))
 	}
-	about, err := snapshot.ReadBackup(spool, watch(r, "reading a backup", 0))
-	if err != nil {
+	read := snapshot.ReadBackup
+	if snapshot.AllowsRaw(ctx) {
+		read = snapshot.ReadBackupOrRaw
+	}
+	about, err := read(spool, watch(r, "reading a backup", 0))
+	if errors.Is(err, snapshot.ErrNoBackup) {
+		return 0, fmt.Errorf("%w. If it is a raw snapshot of the state machine, use Member.RestoreRaw, the parameter "+
+			"bare=true, or --bare of a raftctl that is as new as this member", err)
+	} else if err != nil {
 		return 0, err
 	}
 	began := time.Now()
@@ -97,8 +104,7 @@ func (m *Member) checkBackup(ctx context.Context, r io.Reader, spool *snapshot.S
 	case err == nil || m.whyStopped(ctx) != nil:
 		return time.Since(began), m.whyStopped(ctx)
 	case about == nil:
-		return 0, fmt.Errorf("the input is not a backup, and the state machine also rejected it as a raw snapshot "+
-			"(if the input is compressed, unpack it): %w", err)
+		return 0, fmt.Errorf("the state machine failed to restore this raw snapshot (if it is compressed, unpack it): %w", err)
 	default:
 		return 0, fmt.Errorf("the state machine failed to restore the state in this backup: %w", err)
 	}

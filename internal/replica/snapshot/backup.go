@@ -3,7 +3,9 @@ package snapshot
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"crypto/rand"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -18,7 +20,7 @@ import (
 
 // A backup has the format of a snapshot file (file.go), but begins with backupMagic, and names no members.
 //
-// Its first block is a Backup as JSON, padded with spaces.
+// Its first block is a Backup as JSON.
 const backupMagic = "rbackup1"
 
 // Backup describes a backup.
@@ -37,21 +39,42 @@ func WriteBackup(w io.Writer, b Backup, write func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
-	s.isolateLastByte()
 	return s.finish()
 }
 
 // LacksState reports whether these bytes begin a backup, and hold no more than its header.
 func LacksState(first []byte) bool {
-	return len(first) <= largeSector && bytes.HasPrefix(first, []byte(backupMagic))
+	block, isBackup := bytes.CutPrefix(first, []byte(backupMagic))
+	return isBackup && (len(block) < blockHeader || uint32(len(block)-blockHeader) <= binary.LittleEndian.Uint32(block))
 }
 
 // ErrBackupDamaged says that a backup cannot be used.
 var ErrBackupDamaged = errors.New("the backup is corrupt")
 
-// ReadBackup copies the state from a backup or a snapshot file to w, and describes its source. Any other input is
-// taken for a bare state, and copied as it is; then the description is nil. A backup that has lost its
-// beginning is known by its end (backup_end.go). After an error, discard what was written.
+// ErrNoBackup says that the input does not begin like a backup.
+var ErrNoBackup = errors.New("the input is not a backup in a recognized format. If it is compressed, unpack it")
+
+type rawKey struct{}
+
+// AllowRaw returns a context with which a restore also takes a raw snapshot. It is a context because the permission
+// must pass through the program's own function, admin.Options.Restore.
+func AllowRaw(ctx context.Context) context.Context { return context.WithValue(ctx, rawKey{}, true) }
+
+// AllowsRaw reports whether a context comes from AllowRaw.
+func AllowsRaw(ctx context.Context) bool { return ctx.Value(rawKey{}) != nil }
+
+// ReadBackupOrRaw is like ReadBackup, but copies input that is no backup as it is. Then the description is nil.
+func ReadBackupOrRaw(w io.Writer, r io.Reader) (*Backup, error) {
+	in := bufio.NewReader(r)
+	about, err := ReadBackup(w, in) // it only peeks at a bufio.Reader before it returns ErrNoBackup
+	if errors.Is(err, ErrNoBackup) {
+		_, err = io.Copy(w, in)
+	}
+	return about, err
+}
+
+// ReadBackup copies the state from a backup or a snapshot file to w, and describes its source. After an error, discard
+// what was written.
 func ReadBackup(w io.Writer, r io.Reader) (*Backup, error) {
 	in := bufio.NewReader(r)
 	first, err := in.Peek(len(backupMagic))
@@ -67,7 +90,7 @@ func ReadBackup(w io.Writer, r io.Reader) (*Backup, error) {
 	case resembles(magic, backupMagic):
 		return nil, fmt.Errorf("%w, or was written by a newer version: the file begins with %q", ErrBackupDamaged, magic)
 	default:
-		return nil, copyBare(w, in)
+		return nil, ErrNoBackup
 	}
 	return copyState(w, in, magic)
 }

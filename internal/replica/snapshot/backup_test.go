@@ -11,7 +11,22 @@ import (
 	"github.com/raft/raft/raftlog/memfs"
 )
 
-// A backup is read whole, or refused. Other input passes unchanged.
+func backupOf(t *testing.T, state []byte) []byte {
+	var b bytes.Buffer
+	require.NoError(t, WriteBackup(&b, Backup{Index: 7}, writeBody(state)))
+	return b.Bytes()
+}
+
+func TestLacksStateUntilTheHeaderEnds(t *testing.T) {
+	backup := backupOf(t, []byte("state"))
+	headerEnd := bytes.LastIndex(backup, []byte("state")) - blockHeader
+	for n := len(backupMagic); n <= len(backup); n++ {
+		require.Equal(t, n <= headerEnd, LacksState(backup[:n]), n)
+	}
+	require.False(t, LacksState([]byte("SQLite format 3")))
+}
+
+// A backup is read whole, or refused. Other input passes unchanged, but only as a raw snapshot.
 func FuzzBackup(f *testing.F) {
 	var good bytes.Buffer
 	require.NoError(f, WriteBackup(&good, Backup{Index: 7}, func(w io.Writer) error { _, err := io.WriteString(w, "state"); return err }))
@@ -19,12 +34,14 @@ func FuzzBackup(f *testing.F) {
 	f.Add([]byte("a bare state"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var state bytes.Buffer
-		switch about, err := ReadBackup(&state, bytes.NewReader(data)); {
+		switch about, err := ReadBackupOrRaw(&state, bytes.NewReader(data)); {
 		case err != nil:
 			require.NotEqual(t, good.Bytes(), data)
 		case about == nil:
 			require.Equal(t, data, state.Bytes())
 			require.False(t, bytes.HasPrefix(data, []byte(backupMagic)))
+			_, err := ReadBackup(io.Discard, bytes.NewReader(data))
+			require.ErrorIs(t, err, ErrNoBackup)
 		default:
 			_, err := ReadBackup(io.Discard, bytes.NewReader(data[:len(data)-1]))
 			require.ErrorIs(t, err, ErrBackupDamaged)

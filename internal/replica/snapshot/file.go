@@ -96,9 +96,6 @@ func newSnapshotWriter(w io.Writer, magic string, header *snapshotHeader) (*snap
 	if err != nil {
 		return nil, fmt.Errorf("replica: encoding the header of a snapshot: %w", err)
 	}
-	if magic == backupMagic {
-		data = padBackupHeader(data)
-	}
 	if len(data) > maxHeader {
 		return nil, fmt.Errorf("replica: the snapshot header has %d bytes, more than the limit of %d", len(data), maxHeader)
 	}
@@ -114,7 +111,7 @@ func newSnapshotWriter(w io.Writer, magic string, header *snapshotHeader) (*snap
 // Write implements io.Writer.
 func (s *snapshotWriter) Write(p []byte) (n int, err error) {
 	for len(p) > 0 && s.err == nil {
-		if len(s.buf) == cap(s.buf) { // only now, so that the last byte is still in the buffer at the end
+		if len(s.buf) == cap(s.buf) {
 			s.flush()
 		}
 		k := copy(s.buf[len(s.buf):cap(s.buf)], p)

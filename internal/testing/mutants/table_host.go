@@ -8,7 +8,7 @@ import "slices"
 //	.ci/long mutants-host
 //
 // They are not part of All, and have no Expected rules.
-func OfHosts() []Mutant { return slices.Concat(tableHost, tableCallsOfHosts) }
+func OfHosts() []Mutant { return slices.Concat(tableHost, tableFiles, tableCallsOfHosts) }
 
 var tableHost = []Mutant{
 	{
