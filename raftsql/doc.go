@@ -4,6 +4,8 @@
 //	pool := db.SQL() // a *sql.DB, on any member
 //	_, err = pool.ExecContext(ctx, "INSERT INTO jobs (body) VALUES (?)", "hello")
 //
+// Beyond loopback addresses, a new cluster waits for "raftctl bootstrap", or for the method Bootstrap of [DB.Member].
+//
 // A transaction runs only on the member on which it is called. The Raft log carries the bytes that it changed in the
 // database file, so the other members run no SQL for it. Once it has committed, it is on the disks of a majority.
 //

@@ -42,6 +42,10 @@ type Cluster[M replica.Machine[C, R], C, R any] struct {
 // them, so NewCluster waits until it has finished, but for one second at most. It does not wait for an
 // election: Do and Read do that. The members are stopped when the test ends.
 //
+// As on real servers, a new cluster needs a call of Member.Bootstrap. The Cluster makes that call at the
+// first start of each initial member, or of each member if n is 0. So members that were all wiped wait
+// for your own call.
+//
 // create returns a new state machine for each start of a member. A replica.Persistent state machine
 // keeps its state in dir, which stays the same for a member until Wipe empties it. If the state
 // machine is an io.Closer, it is closed after its member has stopped. The functions in configure
@@ -51,6 +55,7 @@ func NewCluster[M replica.Machine[C, R], C, R any](t testing.TB, n int, create f
 	c := &Cluster[M, C, R]{create: create, members: map[uint64]*replica.Member[M, C, R]{}}
 	c.dirs = machineDirs(t) // first, so that it is removed after the members have ended
 	c.Network = NewNetwork(t, n, configure...)
+	c.volumes = true
 	for id := range uint64(n) {
 		c.Start(id + 1)
 	}
@@ -112,6 +117,9 @@ func (c *Cluster[M, C, R]) Open(id uint64, create func(dir string) M, configure 
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if isInitial := id <= c.founders || c.founders == 0; isInitial && c.members[id] == nil {
+		_ = m.Bootstrap(c.t.Context()) // a member with Join refuses, and one that has stopped reports that in Err
+	}
 	c.members[id] = m
 	return m, nil
 }

@@ -39,6 +39,7 @@ type Network struct {
 	root      string // the disks are mounted below this temporary directory
 	began     time.Time
 	net       memnet.Net
+	volumes   bool // a new cluster needs Member.Bootstrap, as on real servers
 
 	mu      sync.Mutex // guards servers and their fields
 	servers map[uint64]*server
@@ -58,8 +59,8 @@ type process struct {
 }
 
 // NewNetwork returns a network on which nothing runs yet. The members with the ids 1 to founders are
-// the initial members, which bootstrap the cluster. Each member with a higher id waits until it is
-// added.
+// the initial members, which bootstrap the cluster without a call of Bootstrap. Each member with a
+// higher id waits until it is added.
 //
 // The functions in configure adjust the Config before each start of a process. The Config already has
 // ID, Dir, Members, Join, Listener, Dial, Plaintext and a Logger that writes to the test's log. The
@@ -199,6 +200,9 @@ func (n *Network) Run(id uint64, open func(replica.Config) (io.Closer, error), c
 		files := n.Disk(id)
 		disk.Mount(cfg.Dir, fencedFS{fence: p.fence, files: files})
 		defer disk.Mount(cfg.Dir, files)
+		if n.volumes {
+			disk.MarkVolume(cfg.Dir)
+		}
 		p.program, err = open(cfg)
 	}
 	if err != nil {

@@ -45,7 +45,6 @@ func TestConfigThatIsClearIsAccepted(t *testing.T) {
 	}{
 		"spaces":   {change: at(" 127.0.0.1:0\n"), logged: "127.0.0.1:0"},
 		"capitals": {change: at("LOCALHOST:0"), logged: "LOCALHOST:0"},
-		"a tilde":  {change: func(cfg *replica.Config) { cfg.Dir = "~/data" }, warning: "only a shell expands"},
 		"no host": {warning: "does not specify a host", change: func(cfg *replica.Config) {
 			cfg.Members[1], cfg.Listen, cfg.Plaintext, cfg.Join = "0.0.0.0:7001", "127.0.0.1:0", true, true
 		}},

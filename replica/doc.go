@@ -26,6 +26,7 @@
 //     [Member.ReadLocal] give weaker guarantees, and need fewer network round trips. [Member.Commands] streams the
 //     applied commands, for example to an index or a cache.
 //   - [Member.Leading] is for work that only the leader may do.
+//   - [Member.Bootstrap] starts a new cluster, once. Members on loopback addresses do not need it.
 //   - [Member.Add], [Member.Replace] and [Member.Remove] change the membership. With Config.Peers, members join
 //     automatically.
 //   - [Member.Backup], [Member.Restore], [Recover] and [RecoverBefore] help after a disaster.

@@ -13,7 +13,7 @@ package replica_test
 //	many groups on one host                                  groups host hoststatus churn resting processors
 //	snapshots, their turns, and lagging members              lag stalls turns fetch
 //	options, directories, and shutdown                       config dir private second close
-//	bootstrap, and the addresses of members                  founding peers byaddress move
+//	bootstrap, and the addresses of members                  bootstrap founding peers byaddress move
 //	membership changes, and refused ones                     membership nonvoter promotion settled hostreplace return guards
 //	failover, and which member leads                         leader leaderless failover balance health congestion
 //	programs that look alike: see settled-cases.md           twins

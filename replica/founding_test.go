@@ -167,6 +167,9 @@ func TestLoneFounderThatHasLostItsDiskEnds(t *testing.T) {
 			c.Wipe(1)
 			c.CutOff(1) // otherwise it may be refused before it has a log to recover
 			c.Start(1, func(cfg *replica.Config) { cfg.Join = join })
+			if !join {
+				require.NoError(t, c.Member(1).Bootstrap(t.Context()), "the operator's mistake")
+			}
 			time.Sleep(time.Second)
 			c.Heal()
 			require.ErrorIs(t, c.ended(1), replica.ErrIdentity)

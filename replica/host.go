@@ -42,8 +42,7 @@ type Group struct {
 	Members map[uint64]string
 
 	// Join makes this host wait to be added to the group, instead of bootstrapping it: see Config.Join. Set it when
-	// a group moves to this host, or back to it, and on the initial hosts after the group's first membership change.
-	// If Config.Join is set, it applies to all groups.
+	// a group moves to this host, or back to it. If Config.Join is set, it applies to all groups.
 	Join bool
 }
 

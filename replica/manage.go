@@ -18,6 +18,8 @@ type AnyMember interface {
 	Survey(ctx context.Context) []Status
 	// Metrics returns the member's current metrics. See [Member.Metrics].
 	Metrics() Metrics
+	// Bootstrap says that the cluster is new. See [Member.Bootstrap].
+	Bootstrap(ctx context.Context) error
 	// Add adds a member to the cluster. See [Member.Add].
 	Add(ctx context.Context, id uint64, address string, options ...ChangeOption) error
 	// Replace adds a new member in place of an existing one. See [Member.Replace].

@@ -557,7 +557,7 @@ func (c *peers) tryBootstrapOnly(a, b, last uint64) (stored bool) {
 	synctest.Wait()
 	revertA, revertB := imageOf(c.t, c.Network, a), imageOf(c.t, c.Network, b) // a failed write may store a part
 	fails.Store(true)
-	c.Start(last)
+	require.NoError(c.t, c.Start(last).Bootstrap(c.t.Context()))
 	time.Sleep(50 * tick)
 	stored = statusOf(c.Member(last)).Cluster != ""
 	for _, server := range []uint64{a, b, last} {
@@ -603,6 +603,7 @@ func TestPeersExplainBootstrapThatOthersHaveGivenUp(t *testing.T) {
 		for _, server := range servers(3) {
 			c.Start(server)
 		}
+		require.NoError(t, c.Member(1).Bootstrap(t.Context()))
 		c.whole(1, 2, 3)
 		replaced := c.id(3)
 

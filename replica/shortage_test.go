@@ -147,7 +147,8 @@ func TestDiskKeepsIdentityAfterInterruptedFirstStart(t *testing.T) {
 		_, err := c.Open(1, func(string) sink { return sink{} })
 		require.ErrorIs(t, err, syscall.EIO)
 		c.Disk(1).Fault = nil
-		require.NoError(t, feedSink(t, c.Start(1)))
+		require.NoError(t, c.Start(1).Bootstrap(t.Context()))
+		require.NoError(t, feedSink(t, c.Member(1)))
 		c.Crash(1)
 		require.NoError(t, feedSink(t, c.Start(1)))
 	})

@@ -93,6 +93,7 @@ func TestPageUnderLoad(t *testing.T) {
 		keepBusy(t, m, 40-10*i, 20*time.Millisecond)
 		members = append(members, m)
 	}
+	require.NoError(t, members[0].Bootstrap(t.Context()))
 	server := httptest.NewServer(admin.Handler(members[0], withToken))
 	defer server.Close()
 	p := browser.Open(t, server.URL, browser.Window{Width: 390})

@@ -37,6 +37,14 @@ const (
 
 // WaitsFor returns what keeps a new member from taking part, or "".
 func (s *State) WaitsFor() string {
+	if s.NeedsRequest() {
+		return s.enrolment.requestAdvice(s.lacks())
+	}
+	return s.lacks()
+}
+
+// lacks is like WaitsFor, but leaves out a missing request.
+func (s *State) lacks() string {
 	a := s.enrolment
 	switch {
 	case a == nil:
@@ -48,8 +56,11 @@ func (s *State) WaitsFor() string {
 	}
 	why := a.evaluate().why
 	if c := s.world.Claim(); c.stands(s.world.Now()) && a.newest() == nil {
-		why = fmt.Sprintf("%v: if this member has lost its disk, replace it, "+
-			"and do not start the other initial members. Otherwise: %s", c.why, why)
+		claim := fmt.Sprintf("%v: if this member has lost its disk, replace it, and do not start the other initial members", c.why)
+		if why == "" {
+			return claim
+		}
+		return claim + ". Otherwise: " + why
 	}
 	return why
 }

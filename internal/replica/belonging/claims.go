@@ -39,7 +39,7 @@ func (s *State) claimed() {
 
 func (s *State) claimedWithoutLog() {
 	a, c := s.enrolment, s.world.Claim()
-	foundsAlone := !a.drawn && a.roster == nil && len(a.others) == 0
+	foundsAlone := s.foundedAlone || !a.drawn && a.roster == nil && len(a.others) == 0
 	if foundsAlone && s.world.Now() >= max(c.first, s.world.Leader().Since)+graceTicks {
 		s.end(fmt.Errorf("%w: %w. If the remote member is left over from another cluster, stop the remote member "+
 			"and restart the local member", ErrIdentity, c.why))

@@ -11,7 +11,7 @@ import (
 
 // A member without a log introduces itself to the other members, and stores nothing until their
 // answers decide one of these (docs/develop/proofs-replica.md#the-rules):
-//   - All founders are new, and propose the same id. They found the cluster.
+//   - All founders are new, one has a request (bootstrap.go), and all propose the same id. They found the cluster.
 //   - A cluster runs, and its id shows that this very directory is among its founders.
 //   - A cluster has added this member, and a majority of the other voters has stored its directory id.
 //   - A cluster counts on this member's votes, but not on this directory. The member is refused.
@@ -24,6 +24,8 @@ type enrolment struct {
 	join        bool              // this member never founds
 	drawn       bool              // Entrance.Drawn
 	trace       Trace             // Entrance.Trace
+	unasked     bool              // Entrance.NeedsRequest, until the event Requested
+	unfit       string            // Entrance.Unfit
 	// others are the members to ask: those in the Config, and those of the running cluster.
 	others  map[uint64]string
 	answers map[uint64]*answer
@@ -87,6 +89,8 @@ func (a *enrolment) describe(w *welcome) {
 		w.Join = a.join && mayFound && !r.nonVoter
 		w.NonVoter = r.nonVoter && mayFound
 	}
+	w.Requested, w.Unfit = a.asksToFound(), a.unfit
+	w.Join = w.Join && a.unfit == "" // hosts of the last release do not read Unfit
 	if newest != nil && newest.Members[a.self] != "" {
 		w.Added = &Lineage{Founders: newest.Founders, Cluster: newest.Cluster}
 	}
@@ -127,6 +131,9 @@ func (a *enrolment) compare(v, w *answer) int {
 // follows from the directories that it has seen. So all agree on the id, even if a directory is
 // replaced meanwhile.
 func (a *enrolment) found() verdict {
+	if why := a.whyUnfit(); why != "" && !a.join && a.running == nil {
+		return verdict{why: why}
+	}
 	if a.roster != nil {
 		if why := a.whyNoFounding(); why != "" {
 			return verdict{why: why}
@@ -160,6 +167,8 @@ func (a *enrolment) found() verdict {
 	case a.join:
 		return verdict{why: "Join is set, and no running cluster has responded. To bootstrap a new cluster, " +
 			"leave Join unset on at least one member"}
+	case a.whyUnfit() != "" || !a.isRequested():
+		return verdict{why: a.whyUnfit()}
 	}
 	return a.propose(dirs)
 }

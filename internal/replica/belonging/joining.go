@@ -33,7 +33,7 @@ func (s *State) start(how Entrance) {
 		s.begin(record.Lineage)
 	case how.Former != nil && how.Trace.Removals == 0:
 		s.takePart(Lineage{Founders: how.Former})
-	case alone && s.world.Claim().stands(s.world.Now()):
+	case alone && !how.NeedsRequest && s.world.Claim().stands(s.world.Now()):
 		s.disown(s.world.Claim().why)
 	default:
 		s.phase, s.foundedAlone = Asking, alone
@@ -49,6 +49,8 @@ func (s *State) start(how Entrance) {
 			key:     s.key,
 			answers: map[uint64]*answer{},
 			roster:  r,
+			unasked: how.NeedsRequest,
+			unfit:   how.Unfit,
 		}
 		s.identifyPeers()
 		s.enrolment.follow(nil)

@@ -67,6 +67,8 @@ func TestEachEventInEachPhase(t *testing.T) {
 	}{
 		{"start with others", is(Started{How: Entrance{Members: listOf(1, 2)}}), phases{new: "Reach Send >Asking"}},
 		{"start alone", is(Started{How: Entrance{Members: listOf(1)}}), phases{new: "Begin Store >Member"}},
+		{"start alone, without a request", is(Started{How: Entrance{Members: listOf(1), NeedsRequest: true}}), phases{new: "Reach >Asking"}},
+		{"a needless request", is(Requested{}), phases{}},
 		{"a tick", after(1), phases{}},
 		{"an election timeout", after(ElectionTicks), phases{
 			asking: "Identify Reach Send", founding: "Identify Reach Send", joining: "Identify Reach Send StoreDirs", member: "Send", leaving: "Send",

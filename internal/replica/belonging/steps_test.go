@@ -182,6 +182,7 @@ var eventSteps = steps{
 		s.fill(args, &e)
 		s.handle(e)
 	},
+	"requested": func(s *script, _ []string) { s.handle(Requested{}) },
 	"claimed": func(s *script, _ []string) {
 		s.claim = s.claim.Repeated(errOtherDirectory, s.now)
 		s.handle(Claimed{})

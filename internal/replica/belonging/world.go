@@ -92,6 +92,10 @@ type Identity struct {
 type Entrance struct {
 	Members map[uint64]string // Group.Members or Config.Members
 	Join    bool
+	// NeedsRequest: this member begins no founding before the event Requested.
+	NeedsRequest bool
+	// Unfit says why no cluster may be founded with this host's directory, or is empty.
+	Unfit string
 	// Peers is Config.Peers, sorted. If it is set, Members names only this member.
 	Peers []string
 	// Drawn: this member has drawn its id, so it may have the address of one that has lost its disk.
@@ -113,6 +117,8 @@ type Event interface{ isEvent() }
 type (
 	// Started: the host has started the member.
 	Started struct{ How Entrance }
+	// Requested: the program has asked for a bootstrap, or the host needs no such request any more.
+	Requested struct{}
 	// Ticked: a tick has passed.
 	Ticked struct{}
 	// Received: a frame has arrived for which State.IsRoutine is false.
@@ -158,6 +164,7 @@ type (
 )
 
 func (Started) isEvent()    {}
+func (Requested) isEvent()  {}
 func (Ticked) isEvent()     {}
 func (Received) isEvent()   {}
 func (Applied) isEvent()    {}

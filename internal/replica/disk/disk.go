@@ -23,7 +23,23 @@ var mounts sync.Map
 func Mount(dir string, files raftlog.FS) { mounts.Store(filepath.Clean(dir), files) }
 
 // Unmount undoes Mount.
-func Unmount(dir string) { mounts.Delete(filepath.Clean(dir)) }
+func Unmount(dir string) {
+	mounts.Delete(filepath.Clean(dir))
+	volumes.Delete(filepath.Clean(dir))
+}
+
+// volumes holds the directories of MarkVolume.
+var volumes sync.Map
+
+// MarkVolume lets the file systems at a directory stand for the volume of a real server, until Unmount.
+func MarkVolume(dir string) { volumes.Store(filepath.Clean(dir), true) }
+
+// IsScratch reports whether a directory exists only for a test. If it is empty, it is new, and no volume is missing.
+func IsScratch(dir string) bool {
+	_, mounted := mounts.Load(filepath.Clean(dir))
+	_, isVolume := volumes.Load(filepath.Clean(dir))
+	return mounted && !isVolume
+}
 
 // Of returns the file system of a directory.
 func Of(dir string) raftlog.FS {

@@ -32,6 +32,7 @@ func (e *Engine) Admit(g *Group, how belonging.Entrance) {
 	case e.losses.stored:
 		e.end(g, e.losses.host)
 	default:
+		how.NeedsRequest = how.NeedsRequest && !e.cfg.Requested
 		g.belong(belonging.Started{How: how})
 	}
 	if g.in(modeMending) {
@@ -104,6 +105,7 @@ func (g *Group) perform(a belonging.Action) error {
 		}
 		return addRecord(&b.Batch, g.log, a.Record)
 	case belonging.Begin:
+		e.noteHeld()
 		return g.takePart(a.Founders)
 	case belonging.Propose:
 		g.proposeFor(a)

@@ -170,6 +170,8 @@ type (
 		Group *Group
 		Keep  []*SnapshotInfo
 	}
+	// GroupHeld: the host holds a group now, so call Engine.Bootstrap on all its engines.
+	GroupHeld struct{}
 	// GroupEnded: the engine has forgotten the group.
 	GroupEnded struct {
 		Group *Group
@@ -188,6 +190,7 @@ func (StoreLoss) isEffect()     {}
 func (FetchSnapshot) isEffect() {}
 func (DropSnapshots) isEffect() {}
 func (Unpin) isEffect()         {}
+func (GroupHeld) isEffect()     {}
 func (GroupEnded) isEffect()    {}
 
 // View is the leader and the members of a group. Callers can wait until it changes.

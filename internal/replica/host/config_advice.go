@@ -7,7 +7,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
@@ -91,11 +90,6 @@ func (c *Config) explainListen(err error) error {
 // warnOfConfig logs what is doubtful about the Config of a host that listens on l.
 func (h *Host) warnOfConfig(l net.Listener) {
 	c := &h.cfg
-	if first, _, _ := strings.Cut(filepath.ToSlash(c.Dir), "/"); first == "~" {
-		h.logger.Warn("Dir begins with ~, which only a shell expands, "+
-			"so the data is in a directory literally named ~ under the working directory: stop the member, move the data, "+
-			"and set Dir to an absolute path", "dir", c.Dir)
-	}
 	if c.TLS != nil && c.TLS.GetCertificate != nil && c.TLS.GetClientCertificate == nil {
 		h.logger.Warn("Config.TLS sets GetCertificate, but outgoing connections to other members do not use it: " +
 			"set GetClientCertificate, too")

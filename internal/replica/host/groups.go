@@ -67,6 +67,7 @@ func (h *Host) start(ctx context.Context, group Group, machine AnyMachine, start
 		worker:     launch.Worker,
 		runner:     RunnerOf(g),
 		configured: launch.Entrance.Members,
+		joins:      launch.Entrance.Join,
 		release:    launch.Release,
 		slots:      NewLimit(MaxCalls),
 		managing:   NewLimit(MaxCalls),

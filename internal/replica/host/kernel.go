@@ -19,6 +19,9 @@ type Kernel struct {
 	cfg    Config
 	many   bool
 	logger *slog.Logger
+	// held: the directory has held a group before this start. Otherwise unfit is KernelOptions.Unfit.
+	held  bool
+	unfit string
 
 	log       *raftlog.Log
 	identity  *Identity
@@ -101,6 +104,8 @@ type KernelOptions struct {
 	// An empty directory gets DirID. With Config.Address, its member gets DrawnID.
 	DirID   string
 	DrawnID uint64
+	// Unfit says why no cluster may begin in the directory unless it has held a group, or is empty.
+	Unfit string
 	// Run is wire.Greeter.Run.
 	Run string
 	// MostFetching limits the reads of old entries that run at the same time. 0 means the default.
@@ -127,6 +132,9 @@ func OpenKernel(cfg Config, o KernelOptions) (_ *Kernel, err error) {
 	loghooks.ShareEntries(k.log)
 	if err := k.openRecords(o); err != nil {
 		return nil, errors.Join(err, k.log.Close())
+	}
+	if k.held = k.placement.hasHeldGroup(); !k.held {
+		k.unfit = o.Unfit
 	}
 	k.logger, k.greeter = cfg.Logger.With("member", k.cfg.ID), k.newGreeter(o.Run)
 	return k, nil
@@ -166,6 +174,7 @@ func (k *Kernel) Attach(driver Driver, network Network, batches LogWriter, engin
 	engines.Fetched = k.fetchPool.ended.Load
 	engines.Rests = k.cfg.Quiesce
 	engines.Many = k.many
+	engines.Requested = k.held
 	engines.Load = &k.load
 	engines.Tick = k.cfg.Tick
 	engines.VerifyTicks = uint64(k.cfg.VerifyEvery / k.cfg.Tick)

@@ -24,6 +24,7 @@ type Member struct {
 	runner *Runner
 	// configured are the members that the program has named.
 	configured map[uint64]string
+	joins      bool // Config.Join or Group.Join
 	// Owner is the replica.Member.
 	Owner any
 	// slots limits the commands and reads that run at the same time, and managing the other calls.

@@ -87,7 +87,7 @@ var tableIdentity = []Mutant{
 		Expected: rules(Recovery),
 		Old:      "if s.foundedAlone {",
 		New:      "if false {",
-		Also:     []Replacement{{"internal/replica/belonging/joining.go", `case alone && s.world.Claim().stands(s.world.Now()):`, `case false:`}},
+		Also:     []Replacement{{"internal/replica/belonging/joining.go", `case alone && !how.NeedsRequest && s.world.Claim().stands(s.world.Now()):`, `case false:`}},
 	},
 	{
 		Number: "67b", Name: "refusal-is-forgotten", File: "internal/replica/belonging/joining.go",

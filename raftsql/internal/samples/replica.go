@@ -47,7 +47,9 @@ func writeReplica(ctx context.Context, dir, backup string) expected {
 
 func openMembers(ctx context.Context, all []replica.Config) (a, b, c *member) {
 	open := func(i int) *member { return must(replica.Open(ctx, all[i], counters{})) }
-	return open(0), open(1), open(2)
+	a, b, c = open(0), open(1), open(2)
+	check(a.Bootstrap(ctx))
+	return a, b, c
 }
 
 func visit(ctx context.Context, m *member, times int) {
@@ -99,6 +101,7 @@ func writeHosts(ctx context.Context, dir string) {
 	for _, cfg := range configs(dir, false) {
 		hosts = append(hosts, must(replica.NewHost(cfg)))
 	}
+	check(hosts[0].Bootstrap(ctx))
 	for _, id := range []uint64{1, 2} {
 		var members []*member
 		for _, host := range hosts {

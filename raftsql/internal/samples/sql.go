@@ -32,6 +32,7 @@ func writeSQL(ctx context.Context, dir string) expected {
 	a := must(app.Open(ctx, all[0]))
 	b := must(app.Open(ctx, all[1]))
 	c := must(app.Open(ctx, all[2]))
+	check(a.Member().Bootstrap(ctx))
 
 	store, moments := archive.Dir(filepath.Join(dir, "archive")), map[string]time.Time{}
 	archiving, stopArchive := context.WithCancel(ctx)
