@@ -1,8 +1,11 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"log/slog"
+	"net"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -54,11 +57,32 @@ func TestDataLossThatTheCoreFindsIsRemembered(t *testing.T) {
 	})
 }
 
-func TestInitialMembersStartOneByOne(t *testing.T) {
+func TestNewClusterWaitsForAllMembers(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *bubble) {
+		b.start(1)
+		b.start(2)
+		require.ErrorIs(t, b.startError(1), errStillWaits)
+		b.start(3)
+		b.put(3, "late")
+	})
+}
+
+// startWithoutThird starts a new cluster. Member 3 stops after the others have heard from it, and before it has heard from them.
+func (b *bubble) startWithoutThird() {
+	b.adjust = func(cfg *config) {
+		if cfg.id == 3 {
+			cfg.dial = func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }
+		}
+	}
+	b.start(1, 2, 3)
+	b.stop(3)
+	b.adjust = nil
+}
+
+func TestLateInitialMemberGetsTheLog(t *testing.T) {
 	for _, down := range [][]uint64{nil, {1}, {2}} {
 		inBubble(t, func(t *testing.T, b *bubble) {
-			b.start(1)
-			b.start(2)
+			b.startWithoutThird()
 			b.put(1, "early")
 			b.stop(down...) // then the late member must vote before it has a log
 			b.start(3)
@@ -66,6 +90,42 @@ func TestInitialMembersStartOneByOne(t *testing.T) {
 			b.put(3, "late")
 		})
 	}
+}
+
+func TestWipedMajorityStartsNoSecondCluster(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *bubble) {
+		b.startAll()
+		b.stop(3)
+		b.wipe(1, 2)
+		b.start(1, 2)
+		require.ErrorIs(t, b.startError(1), errStillWaits)
+		b.start(3)
+		require.ErrorIs(t, b.startError(1), raft.ErrDataLoss)
+	})
+}
+
+func TestEmptyServersWaitForARequest(t *testing.T) {
+	require.True(t, isLocal(map[uint64]string{1: "127.0.0.1:1", 2: "localhost:2", 3: "[::1]:3"}))
+	require.False(t, isLocal(map[uint64]string{1: "127.0.0.1:1", 2: "server-2:2"}))
+	inBubble(t, func(t *testing.T, b *bubble) {
+		b.adjust = func(cfg *config) { cfg.needsRequest = true }
+		dial := func(ctx context.Context, _, address string) (net.Conn, error) { return b.dial(ctx, address) }
+		client := http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
+		for range 2 {
+			b.start(1, 2, 3)
+			require.ErrorIs(t, b.startError(1), errStillWaits)
+			response, err := client.Post("http://"+b.address(2)+"/bootstrap", "", nil)
+			require.NoError(t, err)
+			require.NoError(t, response.Body.Close())
+			require.Equal(t, http.StatusOK, response.StatusCode)
+			time.Sleep(4 * time.Second)
+			b.put(1, "key")
+			b.stop(1, 2, 3)
+			b.start(1, 2, 3)
+			assert.True(t, b.has(3, "key"), "a restart needs no request")
+			b.wipe(1, 2, 3)
+		}
+	})
 }
 
 func TestNewMemberLearnsTheTrueMembers(t *testing.T) {
@@ -147,7 +207,7 @@ func TestDiscoveryUnderstandsVersion08(t *testing.T) {
 		err         error
 	}{
 		{name: "new cluster", term: 1, voters: []uint64{1, 2, 3}, bootstrap: true},
-		{name: "other initial members", term: 1, voters: []uint64{1, 2, 4}, err: errNoMajority},
+		{name: "other initial members", term: 1, voters: []uint64{1, 2, 4}, err: errMissing},
 		{name: "late member", term: 2, voters: []uint64{1, 2, 3}},
 		{name: "wiped member", term: 2, match: 4, voters: []uint64{1, 2, 3}, err: raft.ErrDataLoss},
 	} {
@@ -163,7 +223,7 @@ func TestDiscoveryUnderstandsVersion08(t *testing.T) {
 			require.NoError(t, json.Unmarshal(answer, &peer))
 			n := &node{config: config{id: 3, members: members, logger: slog.New(slog.DiscardHandler)}}
 			n.identity.Store(&identity{})
-			initial, err := n.decide([]peerStatus{peer, {ID: 3, Listed: n.listed(), Addresses: members}})
+			initial, err := n.decide([]peerStatus{peer, {ID: 2, Listed: n.listed(), Addresses: members}, {ID: 3, Listed: n.listed(), Addresses: members}})
 			assert.ErrorIs(t, err, tt.err)
 			assert.Equal(t, tt.bootstrap, initial != nil)
 		})
