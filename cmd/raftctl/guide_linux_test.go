@@ -211,7 +211,7 @@ func TestGuideForTwoClusters(t *testing.T) {
 		` + block(rejoinBlock, "10.0.0.1", "10.0.0.2") + "voters 5; visits 10.0.0.1 0 3; visits 10.0.0.4 0 3; visits 10.0.0.5 0 3")
 }
 
-// The operator overlooks that HOSTS must include the survivor. Three empty servers that list only each other would bootstrap.
+// The operator overlooks that HOSTS must include the survivor. Three empty servers that list only each other would not find it.
 func TestGuideRejoinsServersThatLackTheSurvivor(t *testing.T) {
 	tier.Long(t)
 	block := func(begins string) string { return pasted(guideBlock(t, begins)) }

@@ -67,6 +67,26 @@ func Choose(ctx context.Context, all []*Endpoint, timeout time.Duration) (*Answe
 	return best(askAll(ctx, all, timeout))
 }
 
+// Each asks all endpoints for their status, and returns the answers. The error names those that have not given one.
+func Each(ctx context.Context, all []*Endpoint, timeout time.Duration) (answers []*Answer, err error) {
+	for _, a := range askAll(ctx, all, timeout) {
+		if a.err != nil {
+			err = errors.Join(err, fmt.Errorf("%s: %w", a.URL, a.err))
+		} else {
+			answers = append(answers, a)
+		}
+	}
+	return answers, err
+}
+
+// MayChange returns why the handler would refuse any change with these credentials, or nil.
+func (a *Answer) MayChange() error {
+	if a.Locked == nil {
+		return nil
+	}
+	return errors.New(a.explain(a.Locked).Message)
+}
+
 // Find returns the endpoint of the member with this id, or nil.
 func Find(ctx context.Context, all []*Endpoint, timeout time.Duration, id admin.ID) *Endpoint {
 	for _, a := range askAll(ctx, all, timeout) {

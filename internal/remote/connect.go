@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -162,8 +161,8 @@ func (f *Flags) Connect(ctx context.Context) (*Answer, error) {
 		return nil, err
 	}
 	a, err := Choose(ctx, all, f.Timeout)
-	if err == nil && a.Locked != nil {
-		err = errors.New(a.explain(a.Locked).Message)
+	if err == nil {
+		err = a.MayChange()
 	}
 	return a, err
 }

@@ -16,6 +16,7 @@
 //	GET  ready               text; 200 or 503
 //	GET  ok-to-stop          text; 200 or 503. Parameter: wait
 //	GET  metrics             the Prometheus text format
+//	POST bootstrap           Result
 //	POST add        Change   Result. Needs Address, or Member to promote or demote it
 //	POST replace    Change   Result. Needs Member, and the Address of the new member
 //	POST remove     Change   Result. Needs Member
@@ -33,8 +34,8 @@
 //
 // A route that is named after a method of replica.Member, such as add or backup, does what that method does.
 // If a request fails, the response is an [Error]. On a Host,
-// the parameter group=N chooses the group. Without it, status, health, ready, ok-to-stop, metrics and replace apply
-// to the whole host.
+// the parameter group=N chooses the group. Without it, status, health, ready, ok-to-stop, metrics, bootstrap and
+// replace apply to the whole host.
 //
 // The parameter timeout=90s limits a call. The default is 15 seconds for remove, move and lead, and an hour for
 // replacing a host. The others take as long as the size of the state requires. But they give up after 10 seconds
@@ -58,8 +59,9 @@
 // normal election, and after a network link fails if it can still serve. With the parameter leader, the probe
 // succeeds only on the leader. It contacts no other member, and responds immediately.
 //
-// No member is ready until all initial members are running. So a Kubernetes StatefulSet needs
-// podManagementPolicy: Parallel, and its headless Service needs publishNotReadyAddresses: true.
+// No member of a new cluster is ready until all initial members are running, and one has had the request bootstrap. So
+// a Kubernetes StatefulSet needs podManagementPolicy: Parallel, and its headless Service needs
+// publishNotReadyAddresses: true.
 //
 // A Host becomes ready when each of its groups has started and caught up once. It does not wait for groups that
 // have failed, that it has not joined yet, or that lack a majority. It then stays ready while any group is, so that

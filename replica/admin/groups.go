@@ -211,6 +211,8 @@ func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
 		}
 	}
 	all := Groups{Status: Status{Asked: ID(self), Level: OK, Members: hostMembers(self, statuses)}}
+	all.Empty = areEmpty(statuses)
+	all.NeedsBootstrap = slices.ContainsFunc(statuses, func(s replica.GroupStatus) bool { return s.NeedsBootstrap })
 	critical := slices.Concat(by[:waiting]...)
 	warning := slices.Concat(by[waiting:differing]...)
 	healthy := slices.Concat(by[differing:]...)

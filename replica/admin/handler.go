@@ -120,6 +120,7 @@ var routes = map[string]route{
 	"status":     {http.MethodGet, reading, (*handler).getStatus},
 	"groups":     {http.MethodGet, reading, (*handler).getGroups},
 	"metrics":    {http.MethodGet, reading, (*handler).getMetrics},
+	"bootstrap":  {http.MethodPost, managing, (*handler).postBootstrap},
 	"add":        {http.MethodPost, managing, changing(add, 0)},
 	"replace":    {http.MethodPost, managing, (*handler).postReplace},
 	"remove":     {http.MethodPost, managing, changing(remove, shortCall)},

@@ -72,6 +72,10 @@ type Status struct {
 	// HasPeers reports that the member that served this request runs with Config.Peers, so new members add
 	// themselves.
 	HasPeers bool `json:"has_peers,omitempty"`
+	// Empty reports that the member or host that served this request has no data of any cluster. NeedsBootstrap is
+	// replica.Status.NeedsBootstrap; for a whole Host, it is set if any group needs the request.
+	Empty          bool `json:"empty,omitempty"`
+	NeedsBootstrap bool `json:"needs_bootstrap,omitempty"`
 	// Locked explains why the client has read-only access: it is the error that a request to change the cluster would
 	// get with the same credentials. It is nil if the client may make changes.
 	Locked *Error `json:"locked,omitempty"`
@@ -231,6 +235,8 @@ type Error struct {
 	Code    Code   `json:"code"`
 	// UnknownOutcome reports that the call may have had an effect, or may have one later. Retry the request.
 	UnknownOutcome bool `json:"unknown_outcome,omitempty"`
+	// Joins reports that a bootstrap was refused because this member has Join set. Another member may accept it.
+	Joins bool `json:"joins,omitempty"`
 }
 
 // Error returns the Message.

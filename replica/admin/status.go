@@ -94,6 +94,7 @@ func (v *view) describe() Status {
 		Advice:   []string{},
 		Members:  []Member{},
 	}
+	s.Empty, s.NeedsBootstrap = isEmpty(v.own), v.own.NeedsBootstrap
 	if v.own.Waiting != "" || len(v.members) == 0 {
 		s.Level = Critical
 		s.Summary = "This member has not joined a cluster yet"

@@ -15,6 +15,7 @@ export const mayAct = (s) => !s.locked && hasLeader(s);
 export function showTools(shown) {
   status = shown;
   $('tools').hidden = Boolean(status.totals) || !mayAct(status);
+  $('first-tools').hidden = !status.needs_bootstrap || Boolean(status.locked);
 }
 
 let keysPressed = 0;
@@ -41,7 +42,7 @@ const addressOf = (id) => status.members.find((m) => m.id === id).address;
 
 let confirmed; // called with the Change when the dialog is submitted
 
-function askFirst({heading, text, button, newcomer}, then) {
+function askFirst({heading, text, button, newcomer, unforced}, then) {
   $('change').reset();
   $('dialog-heading').textContent = heading;
   $('dialog-text').textContent = text;
@@ -49,6 +50,7 @@ function askFirst({heading, text, button, newcomer}, then) {
   $('confirm').classList.toggle('armed', !newcomer);
   $('newcomer').hidden = $('newcomer').disabled = !newcomer;
   $('id').parentElement.hidden = Boolean(status.has_peers);
+  $('force').parentElement.hidden = Boolean(unforced);
   confirmed = then;
   $('dialog').showModal();
   $(newcomer ? 'address' : 'cancel').focus();
@@ -77,6 +79,11 @@ function remove(member) {
     ({force}) => post(`Removing ${address}`, 'remove', {member, force}));
 }
 
+function bootstrap() {
+  const text = 'If this cluster has run before, cancel, and check its volumes and the other servers: a new cluster has none of its data.';
+  askFirst({heading: 'Start a new, empty cluster', text, button: 'Start', unforced: true}, () => post('Starting a new cluster', 'bootstrap'));
+}
+
 // backUp lets the browser save a backup, so that the data never pass through this page.
 async function backUp() {
   const {ticket} = await call('POST', 'ticket');
@@ -96,6 +103,7 @@ export function actionForms(refreshPage) {
     promote: (member) => post(`Promoting ${addressOf(member)} to voter`, 'add', {member}),
     replace, remove,
   });
+  $('bootstrap').addEventListener('click', bootstrap);
   $('add').addEventListener('click', add);
   $('backup').addEventListener('click', () => run('Backing up', backUp));
   $('verify').addEventListener('click', () => post('Comparing the states', 'verify'));

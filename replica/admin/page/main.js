@@ -80,7 +80,7 @@ function show(status) {
   showMembers(status);
   showGroups(status);
   showTools(status);
-  showLock(status.locked ?? (hasLeader(status) ? null : {error: 'Changes and backups need a leader.'}));
+  showLock(status.locked ?? (hasLeader(status) || status.needs_bootstrap ? null : {error: 'Changes and backups need a leader.'}));
   say('about', `${archive} As seen from ${own}${status.cluster ? `, cluster id ${status.cluster}` : ''}. Rates and latencies are averaged over about 5 seconds. ${scope(status)}`.trim());
 }
 
@@ -90,7 +90,7 @@ function showFailure(e) {
   else if (code) showVerdict('refused', e.message);
   else showVerdict('lost', `The member that serves this page does not answer: ${e.message}`);
   showAdvice(code ? [] : [`Open the page of another member: the cluster may still work. Then check this member, and your connection to it. ${age()}`]);
-  $('tools').hidden = true;
+  $('tools').hidden = $('first-tools').hidden = true;
   showLock(code === 'token' ? e.cause : null);
 }
 
@@ -120,7 +120,7 @@ function clear() {
   forget();
   shownAt = null;
   for (const id of ['advice', 'overview', 'members', 'about']) $(id).replaceChildren();
-  $('tools').hidden = $('groups-section').hidden = true;
+  $('tools').hidden = $('first-tools').hidden = $('groups-section').hidden = true;
   $('back').hidden = chosenGroup() === null;
   say('title', chosenGroup() === null ? 'Cluster' : `Group ${chosenGroup()}`);
   showVerdict('asking', 'Asking the members …');
