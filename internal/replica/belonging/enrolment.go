@@ -13,7 +13,7 @@ import (
 // answers decide one of these (docs/develop/proofs-replica.md#the-rules):
 //   - All founders are new, one has a request (bootstrap.go), and all propose the same id. They found the cluster.
 //   - A cluster runs, and its id shows that this very directory is among its founders.
-//   - A cluster has added this member, and a majority of the other voters has stored its directory id.
+//   - A cluster has added this member, and a majority of the other voters confirms its directory id.
 //   - A cluster counts on this member's votes, but not on this directory. The member is refused.
 
 // enrolment holds the answers that a new member has received to its introduction.

@@ -25,12 +25,15 @@ type Membership struct {
 	// them replaces, or 0. They become voters when they have caught up, except for those in Voteless.
 	Candidates map[uint64]uint64
 	Voteless   map[uint64]bool
+	// Dirs holds the directory id that is registered for each added member, also for former ones (registration.go).
+	Dirs map[uint64]string
 }
 
 // Equal reports whether both describe the same members.
 func (m *Membership) Equal(other *Membership) bool {
 	return maps.Equal(m.Addresses, other.Addresses) && maps.Equal(m.Removed, other.Removed) && maps.Equal(m.Stays, other.Stays) &&
-		maps.Equal(m.Candidates, other.Candidates) && maps.Equal(m.Voteless, other.Voteless) && proto.Equal(m.Conf, other.Conf)
+		maps.Equal(m.Candidates, other.Candidates) && maps.Equal(m.Voteless, other.Voteless) && maps.Equal(m.Dirs, other.Dirs) &&
+		proto.Equal(m.Conf, other.Conf)
 }
 
 // IsVoter reports whether a member votes, in either half of a joint configuration.
@@ -84,6 +87,8 @@ type ChangeDetails struct {
 	// whose addition ends.
 	NonVoters map[uint64]uint64 `json:",omitempty"`
 	CaughtUp  uint64            `json:",omitempty"`
+	// Dirs registers the directory of a candidate. Only the first one for each id counts.
+	Dirs map[uint64]string `json:",omitempty"`
 	// Force: the leader accepts the change even if the cluster may lose its majority.
 	Force bool `json:",omitempty"`
 	// Named gives an id to a cluster that has none (naming.go).
@@ -128,6 +133,7 @@ func (m *Membership) After(change *raftpb.ConfChangeV2, conf *raftpb.ConfState, 
 		return nil, err
 	}
 	next := &Membership{Conf: conf, Addresses: merged(m.Addresses, details.Addresses), Removed: m.Removed, Stays: m.Stays}
+	next.Dirs = merged(details.Dirs, m.Dirs)
 	next.Candidates, next.Voteless = m.candidatesAfter(&details, conf.Learners)
 	for id, former := range next.Candidates {
 		// The member was taken for lost, because another one has its address. But it has only moved. Or it has left, and returns.

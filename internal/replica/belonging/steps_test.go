@@ -40,11 +40,6 @@ func (s *script) Dialed(id uint64) *wire.Remote {
 	return testRemote(id)
 }
 
-func (s *script) MembersMayChange() bool {
-	s.outcome = append(s.outcome, "reads the log")
-	return false
-}
-
 func (s *script) handle(e Event) {
 	for _, a := range s.Handle(e) {
 		s.outcome = append(s.outcome, s.describe(a))
@@ -97,7 +92,9 @@ var worldSteps = steps{
 	"wait":     func(s *script, args []string) { s.now += s.number(args[0]) },
 	"hears":    func(s *script, args []string) { s.heard = s.numbers(args[0]) },
 	"undialed": func(s *script, args []string) { s.undialed = s.numbers(args[0]) },
-	"release":  func(s *script, _ []string) { s.ReleaseMemory() },
+	// old 2: that host runs the last release.
+	"old":     func(s *script, args []string) { s.old = s.numbers(args[0]) },
+	"release": func(s *script, _ []string) { s.ReleaseMemory() },
 	// known 4, unknown 4: the directory id of that host is stored, or is not.
 	"known":   func(s *script, args []string) { maps.Copy(s.dirs, dirsOf(s.number(args[0]))) },
 	"unknown": func(s *script, args []string) { delete(s.dirs, s.number(args[0])) },
@@ -123,6 +120,12 @@ var worldSteps = steps{
 var logSteps = steps{
 	// add 4@a:3 For=3 NonVoter: adds a candidate, or changes the role of a member.
 	"add": func(s *script, args []string) { s.change(s.parseAddition(args)) },
+	// register 4, register 4 other: the log registers the directory of that member.
+	"register": func(s *script, args []string) {
+		id := s.number(args[0])
+		dir := append(args, testDirOf(id))[1]
+		s.change(Change(raftpb.ConfChangeUpdateNode, id, ChangeDetails{Dirs: map[uint64]string{id: dir}}))
+	},
 	// promote 4: ends the addition. If it replaces a voter, the configuration stays joint.
 	"promote": func(s *script, args []string) { s.change(s.members.Completion(s.number(args[0]))) },
 	"remove": func(s *script, args []string) {

@@ -162,9 +162,9 @@ func (s *State) welcomed(f *wire.Frame) {
 	switch {
 	case s.hasLeft(f.From):
 	case !w.Begun:
-		// Only a founder may be late, and an id names its directory.
-		joins := w.Added != nil && w.Added.same(own)
-		if listed && (joins && s.mayVouchFor(f.From) || s.cluster == 0 && record.Founders[f.From] != "") {
+		if m.isUnregistered(f.From) && w.Added != nil && w.Added.same(own) {
+			s.register(f)
+		} else if listed && s.cluster == 0 && record.Founders[f.From] != "" { // no cluster id names the directory of a late founder
 			s.storeDirs(f.From, map[uint64]string{f.From: f.Remote.DirID})
 		}
 	case !w.same(own):
@@ -178,12 +178,6 @@ func (s *State) welcomed(f *wire.Frame) {
 	}
 }
 
-// mayVouchFor reports whether this member may store a first directory id for one that may have no log (rule 4).
-// A member that was added completely, and has no log, has lost it. An entry that is not applied here may have done that.
-func (s *State) mayVouchFor(id uint64) bool {
-	return s.world.DirOf(id) == "" && s.world.Members().isJoiner(id) && !s.world.MembersMayChange()
-}
-
 // believe takes over what a member of this cluster says in its welcome, once its directory id is stored.
 func (s *State) believe(f *wire.Frame, w *welcome) {
 	stored := s.storeDirs(f.From, map[uint64]string{f.From: f.Remote.DirID})
@@ -194,9 +188,7 @@ func (s *State) believe(f *wire.Frame, w *welcome) {
 	d.checked.Add(f.From)
 	for _, id := range ids(w.Members) {
 		d.named.Add(id)
-		if w.Dirs[id] != "" && s.mayVouchFor(id) {
-			s.storeDirs(id, map[uint64]string{id: w.Dirs[id]})
-		}
+		s.storeFromOldLeader(f.From, id, w.Dirs[id])
 	}
 	if len(s.world.Members().Addresses) == 0 {
 		s.do(Reach{Addresses: w.Members})
@@ -235,11 +227,8 @@ func (s *State) check(id uint64) {
 	if !s.isUnchecked(id) {
 		return
 	}
+	s.storeRegistered(id)
 	s.invite(id)
-	// The voters that have admitted it may be replaced before it has met this member.
-	if lead := s.world.Leader().ID; lead != 0 && s.world.DirOf(id) == "" && s.world.Members().isJoiner(id) {
-		s.askBack(lead)
-	}
 }
 
 func (s *State) invite(id uint64) {

@@ -19,8 +19,6 @@ type World interface {
 	Ticks(seconds int) uint64
 	// Members returns the members after the last entry that the machine has got.
 	Members() *Membership
-	// MembersMayChange reports whether the log may hold a later change of the members. It reads the log.
-	MembersMayChange() bool
 	// Record returns the durable record, or nil.
 	Record() *Record
 	// Progress says how far this member has got.
@@ -37,6 +35,8 @@ type World interface {
 	Dialed(id uint64) *wire.Remote
 	// HasConnected reports whether there was a connection with a member since this host has started.
 	HasConnected(id uint64) bool
+	// RunsLastRelease reports whether a host has connected, and runs the release before this one.
+	RunsLastRelease(id uint64) bool
 	// Contact describes the connections to a host. It only changes texts.
 	Contact(id uint64) Contact
 	// Dialable reports whether other hosts can connect to an address.

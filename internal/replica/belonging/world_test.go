@@ -25,7 +25,7 @@ type testWorld struct {
 	heard    IDs
 	dirs     map[uint64]string
 	claim    Claim
-	changing bool
+	old      IDs
 }
 
 func newTestWorld(t *testing.T) *testWorld {
@@ -34,15 +34,15 @@ func newTestWorld(t *testing.T) *testWorld {
 	return w
 }
 
-func (w *testWorld) Self() *wire.Remote     { return testRemote(1) }
-func (w *testWorld) Group() uint64          { return 0 }
-func (w *testWorld) Now() uint64            { return w.now }
-func (w *testWorld) Ticks(int) uint64       { return 0 }
-func (w *testWorld) Members() *Membership   { return w.members }
-func (w *testWorld) MembersMayChange() bool { return w.changing }
-func (w *testWorld) Record() *Record        { return w.record }
-func (w *testWorld) Progress() Progress     { return w.progress }
-func (w *testWorld) Leader() Leader         { return w.leader }
+func (w *testWorld) Self() *wire.Remote             { return testRemote(1) }
+func (w *testWorld) Group() uint64                  { return 0 }
+func (w *testWorld) Now() uint64                    { return w.now }
+func (w *testWorld) Ticks(int) uint64               { return 0 }
+func (w *testWorld) Members() *Membership           { return w.members }
+func (w *testWorld) RunsLastRelease(id uint64) bool { return w.old.Has(id) }
+func (w *testWorld) Record() *Record                { return w.record }
+func (w *testWorld) Progress() Progress             { return w.progress }
+func (w *testWorld) Leader() Leader                 { return w.leader }
 func (w *testWorld) LastHeard(id uint64) (uint64, bool) {
 	return w.now * oneIf(w.Hears(id)), w.Hears(id)
 }

@@ -3,7 +3,6 @@ package engine
 import (
 	"time"
 
-	"github.com/raft/raft/internal/corehooks"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
 )
@@ -24,7 +23,9 @@ func (w *world) Contact(id uint64) belonging.Contact { return w.engine.cfg.Conta
 func (w *world) Dialable(address string) bool        { return w.engine.cfg.Dialable(address) }
 func (w *world) Claim() belonging.Claim              { return w.engine.remotes.claim }
 
-func (w *world) MembersMayChange() bool { return corehooks.Of(w.rn).MayChangeAfter(w.applying.index) }
+func (w *world) RunsLastRelease(id uint64) bool {
+	return w.engine.hasGreeted(id) && !w.engine.isCurrent(id)
+}
 
 func (w *world) Ticks(seconds int) uint64 {
 	return uint64(time.Duration(seconds) * time.Second / w.engine.cfg.Tick)

@@ -47,6 +47,7 @@ type snapshotHeader struct {
 	Candidates         map[uint64]uint64
 	Voteless           map[uint64]bool   `json:",omitempty"`
 	Stays              map[uint64]uint64 `json:",omitempty"`
+	Dirs               map[uint64]string `json:",omitempty"`
 	// Stateless: the file holds no state, because the state machine has it on disk.
 	Stateless bool
 	// Cluster and Taken are set only in a backup (backup.go).
@@ -66,6 +67,7 @@ func (h *snapshotHeader) info(size int64) (*engine.SnapshotInfo, error) {
 		Candidates: h.Candidates,
 		Voteless:   h.Voteless,
 		Stays:      h.Stays,
+		Dirs:       h.Dirs,
 	}
 	return &engine.SnapshotInfo{Index: h.Index, Term: h.Term, Members: members, Size: size, Stateless: h.Stateless}, nil
 }
@@ -78,7 +80,7 @@ func newSnapshotHeader(group uint64, info *engine.SnapshotInfo, source string) (
 	return &snapshotHeader{
 		Group: group, Index: info.Index, Term: info.Term, Source: source,
 		Configuration: conf, Addresses: info.Members.Addresses, Removed: info.Members.Removed, Stays: info.Members.Stays,
-		Candidates: info.Members.Candidates, Voteless: info.Members.Voteless, Stateless: info.Stateless,
+		Candidates: info.Members.Candidates, Voteless: info.Members.Voteless, Dirs: info.Members.Dirs, Stateless: info.Stateless,
 	}, nil
 }
 

@@ -1,6 +1,10 @@
 package schedules
 
-import "github.com/raft/raft/internal/testing/mutants"
+import (
+	"slices"
+
+	"github.com/raft/raft/internal/testing/mutants"
+)
 
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
@@ -36,7 +40,7 @@ var ofLibrary = []saved{
 	},
 	{
 		name:   "later voters notice the lost disk of a new member",
-		undo:   replace("internal/replica/belonging/trust.go", `if w.Dirs[id] != "" && s.mayVouchFor(id) {`, `if false {`),
+		undo:   trustsNewcomers,
 		breaks: mutants.OneHistory,
 		schedule: `seed 2, 1 members, snapshots after 2864 bytes
 153 restore 1 10016 13
@@ -44,6 +48,28 @@ var ofLibrary = []saved{
 605 add 1 3 1
 656 wipe 3 1 147
 700 cut 1 3 1`,
+	},
+	{
+		name:   "a member that loses its disk during its promotion is refused",
+		undo:   trustsNewcomers,
+		breaks: mutants.OneHistory,
+		schedule: `seed 389, 1 members, snapshots after 2000 bytes
+603 replace 1 2 1
+605 add 1 3 1
+633 wipe 3 1 3`,
+	},
+	{
+		name:   "a new member loses its disk before it has an entry, while the only voter is replaced",
+		undo:   trustsNewcomers,
+		breaks: mutants.OneHistory,
+		schedule: `seed 20270104386031, 1 members, snapshots after 632 bytes, slow reads
+135 replace 1 2 1
+144 cut 1 2 3
+168 cut 1 2 2
+192 do 2 12 1000000 # {Number:1044140828}
+194 add 1 4 3
+314 add 1 5 5
+447 wipe 5 5 1`,
 	},
 	{
 		name:   "a stranger does not displace the address of a founder",
@@ -231,3 +257,9 @@ var ofLibrary = []saved{
 207 revert 1 0 15`,
 	},
 }
+
+// trustsNewcomers lets each voter store and confirm the first directory id that a new member shows to it.
+var trustsNewcomers = slices.Concat(
+	replace("internal/replica/belonging/trust.go", `s.register(f)`, `s.storeDirs(f.From, map[uint64]string{f.From: f.Remote.DirID})`),
+	replace("internal/replica/belonging/registration.go", `return !m.isJoiner(id) || s.followsOldLeader()`, `return true`),
+)

@@ -15,8 +15,6 @@ import (
 // loss describes a member whose host has lost its disk. Clients avoid such a member.
 type loss struct {
 	begun bool // the member had taken part before
-	// early: it was being added, and had applied nothing, so it had no vote. readmitted: see mayRejoin.
-	early, readmitted bool
 	// alone: the member has founded its group alone, and does so again, because Join is not set. Its
 	// second cluster must end when the first one connects.
 	alone bool
@@ -54,15 +52,6 @@ func (m *machineMember) isLastWitness() bool {
 	return mayHaveHistory && !slices.ContainsFunc(g.members, isWitness)
 }
 
-// mayRejoin reports whether a member that has lost its disk is in the rare case that package belonging describes:
-// it had no vote yet, and the voters that knew its directory have changed.
-func (m *machineMember) mayRejoin() bool {
-	if m.lost.early && !slices.Equal(m.admittedBy, m.group.newest().Voters) {
-		m.lost.readmitted = true
-	}
-	return m.lost.readmitted
-}
-
 // wipe gives a host an empty disk. It starts again with the same id.
 func (r *machineRun) wipe(h *machineHost, down int) {
 	if r.mayLose(h) {
@@ -74,7 +63,6 @@ func (r *machineRun) lose(h *machineHost, down int) {
 	for _, m := range h.members {
 		noise := r.plan.noise(h.id, m.group.id, 14)
 		l := &loss{begun: m.begun, alone: m.founder && len(m.group.founders) == 1 && noise%3 > 0, givenUp: m.gone || m.removed}
-		l.early = !m.founder && !m.returned && m.applied == 0
 		l.keptMachine = r.persistent && noise/3%3 == 0 && m.sim != nil && m.sim.Applied() > 0 && m.sim.Jobs(simhost.Apply) == 0
 		if m.sim != nil {
 			m.group.truth.ended(m, replica.ErrUnknownOutcome)

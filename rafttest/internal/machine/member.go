@@ -40,7 +40,6 @@ type machineMember struct {
 	// begun: the member has stored that it takes part, in this cluster. applied is the highest index that its machine
 	// has reached. The machine does nothing before the step hangsUntil.
 	begun       bool
-	admittedBy  []uint64 // the voters when it began
 	cluster     uint64
 	applied     uint64
 	hangsUntil  int
