@@ -38,7 +38,9 @@ func TestLostDiskOfANewMemberIsRefusedByLaterVoters(t *testing.T) {
 				defer func() { require.ErrorContains(t, m.Err(), "of an unknown kind", "it had received entries") }()
 			}
 			require.ErrorIs(t, first.Add(within(t, 5*time.Second), 4, c.Address(4)), replica.ErrUnknownOutcome)
-			c.Wipe(4)
+			if test.tookPart {
+				c.Wipe(4)
+			}
 			for i := range 100 {
 				c.addAndSettle(1, i+2)
 			}
@@ -49,7 +51,7 @@ func TestLostDiskOfANewMemberIsRefusedByLaterVoters(t *testing.T) {
 				require.Equal(t, test.snapshotBytes > 0, c.Member(id).Metrics().SnapshotsReceived > 0)
 			}
 			require.NoError(t, c.Member(2).Remove(within(t, time.Minute), 1))
-			c.Crash(1)
+			require.ErrorIs(t, c.ended(1), replica.ErrRemoved)
 
 			c.Start(4, func(cfg *replica.Config) { cfg.Members[2], cfg.Members[3] = c.Address(2), c.Address(3) })
 			if test.tookPart {

@@ -3,11 +3,15 @@
 package replica_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"net"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -123,6 +127,74 @@ func TestOlderCopyOfADirectoryEnds(t *testing.T) {
 			c.requireRefused(test.older, "move the member's data directory aside")
 		})
 	}
+}
+
+// Member 3 calls itself member-3, and is listed as alias-3, as behind a proxy. After their first connection to it has
+// broken, the others may use either name.
+func TestOlderCopyEndsUnderAnyName(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		gone      string // the name that stops working
+		meanwhile func(c *cluster)
+	}{
+		"both names work":         {meanwhile: func(c *cluster) { c.stop(3); c.Start(3) }},
+		"only the proxy works":    {gone: "member-3", meanwhile: func(c *cluster) { c.stop(3); c.Start(3) }},
+		"the proxy stays down":    {gone: "alias-3", meanwhile: func(c *cluster) { c.stop(3); c.Start(3) }},
+		"the auditors restart":    {meanwhile: func(c *cluster) { c.stop(1); c.stop(2); c.Start(1); c.Start(2) }},
+		"no connection has ended": {meanwhile: func(*cluster) {}},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			var gone atomic.Value
+			c := newCluster(t, 2, func(cfg *replica.Config) {
+				dial := cfg.Dial
+				cfg.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+					if address == gone.Load() {
+						address = "nowhere"
+					}
+					return dial(ctx, strings.Replace(address, "alias", "member", 1))
+				}
+			})
+			c.Start(3)
+			require.NoError(t, c.Member(1).Add(within(t, time.Minute), 3, "alias-3"))
+			gone.Store(test.gone)
+			test.meanwhile(c)
+			c.add(3, 1)
+			time.Sleep(5 * time.Second)
+			revert := imageOf(t, c.Network, 3)
+			c.add(3, 2)
+			time.Sleep(time.Second)
+
+			c.stop(1)
+			revert()
+			c.Start(3)
+			require.ErrorIs(t, c.ended(3), raft.ErrDataLoss)
+		})
+	}
+}
+
+// The others cannot tell this copy from a member that has moved. They count its acknowledgements, which the original lacks.
+func TestOriginalEndsAfterItsCopyHasTakenOver(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.add(1, 1)
+		c.stop(3)
+		imageFor(t, c.Network, 3, 9)()
+		require.NoError(t, c.Run(9, func(cfg replica.Config) (io.Closer, error) {
+			cfg.ID, cfg.Members = 3, map[uint64]string{1: c.Address(1), 2: c.Address(2), 3: c.Address(9)}
+			return replica.Open(t.Context(), cfg, Counters{})
+		}, at(c.Address(9))))
+		delete(c.running, 9)
+		c.stop(2)
+		c.add(1, 2)
+		time.Sleep(time.Second)
+		c.Kill(9)
+
+		c.Start(3)
+		require.ErrorIs(t, c.ended(3), raft.ErrDataLoss)
+		c.Start(2)
+		c.add(2, 3)
+	})
 }
 
 // The copy grows beyond what its auditor has heard, while that is down.

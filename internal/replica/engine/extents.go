@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"slices"
-
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -36,20 +34,15 @@ func (e *Engine) tellExtent() {
 	}
 }
 
-// toldExtent handles a FrameExtent. It believes only the process that answers the connections of this host. Otherwise
-// a copy that was started by mistake could make the real member look outdated.
+// toldExtent handles a FrameExtent. It believes the process that answers the connections of this host, at whatever
+// address: that one gets the entries and the requests for votes, so its promises count. A copy that merely calls
+// this host promises nothing, and must not make the real member look outdated.
 func (e *Engine) toldExtent(f *wire.Frame) {
-	there := e.remotes.dialed[f.From]
 	extent := f.Numbers.One()
-	if e.extents.synced == nil {
+	run, dialed := e.remotes.answering[f.From]
+	answers := f.Known && dialed && run == f.Remote.Run
+	if e.extents.synced == nil || !answers || extent <= e.extents.heard[f.From] {
 		return
-	}
-	fromDialedRun := f.Known && there != nil && there.Run == f.Remote.Run
-	if !fromDialedRun || extent <= e.extents.heard[f.From] {
-		return
-	}
-	if there.Unnamed != "" && !slices.ContainsFunc(e.order, func(g *Group) bool { return g.members.Addresses[f.From] == there.Unnamed }) {
-		return // a copy has announced its address while the real member was down
 	}
 	e.extents.heard[f.From] = extent
 	e.out.Effects = append(e.out.Effects, ExtentHeard{Host: f.From, Extent: f.Extent()})

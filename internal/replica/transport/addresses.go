@@ -62,12 +62,7 @@ func (a *Addresses) Announce(address string) {
 	}
 }
 
-// IsNamed reports whether an address is from a Config or a log.
-func (a *Addresses) IsNamed(address string) bool {
-	return !a.claimed && slices.Contains(a.list, address)
-}
-
-// Named returns all such addresses.
+// Named returns the addresses that are from a Config or a log.
 func (a *Addresses) Named() []string {
 	if a.claimed {
 		return nil

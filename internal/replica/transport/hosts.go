@@ -133,15 +133,11 @@ func (t *Transport) Locate(id uint64, change func(*Addresses) bool) {
 	h.located = true
 	changed := false
 	h.contact.change(func(a *Addresses) { changed = change(a) })
-	if !changed || h.stop == nil {
-		return
-	}
-	peers := *t.peers.Load()
-	if t.cfg.Greeter.DirOf(id) != "" {
-		notify.Send(peers[wire.Route{Host: id, Lane: wire.LaneControl}].located)
+	if !changed || h.stop == nil || t.cfg.Greeter.DirOf(id) != "" {
 		return
 	}
 	// Without a directory id, only the address shows that a connection leads to the right host.
+	peers := *t.peers.Load()
 	for l := range wire.Lanes {
 		p := peers[wire.Route{Host: id, Lane: l}]
 		notify.Send(p.moved)

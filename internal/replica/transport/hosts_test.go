@@ -70,7 +70,7 @@ func (l *pipeListener) dial(_ context.Context, address string) (net.Conn, error)
 }
 
 // A host audits only those that it has dialed, also if the other one's greeting has come before the log was read.
-func TestConnectionToAClaimedAddressCountsOnceThatIsNamed(t *testing.T) {
+func TestConnectionIsReportedAndKeptAtAnyAddress(t *testing.T) {
 	greet := func(address string) func(*Transport) {
 		return func(tr *Transport) { tr.heard(&wire.Greeting{From: 2, DirID: "dir-2", Address: address}) }
 	}
@@ -79,16 +79,14 @@ func TestConnectionToAClaimedAddressCountsOnceThatIsNamed(t *testing.T) {
 	}
 	type steps = []func(*Transport)
 	tests := map[string]struct {
-		first  func(*Transport)
-		then   steps
-		dialed int32
+		first   func(*Transport)
+		then    steps
+		claimed bool
 	}{
-		"the claimed address is named":       {first: greet("there"), then: steps{name("there")}, dialed: 1},
-		"a former address is named":          {first: greet("there"), then: steps{name("former")}},
-		"a former one, and then the claimed": {first: greet("there"), then: steps{name("former"), name("there")}, dialed: 1},
-		"the claimed one, and then another":  {first: greet("there"), then: steps{name("there"), name("elsewhere")}, dialed: 1},
-		"another address is claimed":         {first: greet("there"), then: steps{greet("elsewhere")}},
-		"a second address is named":          {first: name("there"), then: steps{name("elsewhere")}, dialed: 1},
+		"the claimed address is named": {first: greet("there"), then: steps{name("there")}, claimed: true},
+		"another address is named":     {first: greet("there"), then: steps{name("elsewhere")}, claimed: true},
+		"another address is claimed":   {first: greet("there"), then: steps{greet("elsewhere")}, claimed: true},
+		"a second address is named":    {first: name("there"), then: steps{name("elsewhere")}},
 	}
 	for title, tt := range tests {
 		t.Run(title, func(t *testing.T) {
@@ -105,7 +103,7 @@ func TestConnectionToAClaimedAddressCountsOnceThatIsNamed(t *testing.T) {
 						Events: Events{
 							Deliver:   func([]wire.Frame) {},
 							Connected: func(*wire.Remote) {},
-							Dialed:    func(*wire.Remote) { dialed.Add(1) },
+							Dialed:    func(r *wire.Remote) { assert.Equal(t, tt.claimed, r.Claimed); dialed.Add(1) },
 							Lost:      func(uint64) { lost.Add(1) },
 						},
 					})
@@ -126,7 +124,7 @@ func TestConnectionToAClaimedAddressCountsOnceThatIsNamed(t *testing.T) {
 
 				assert.True(t, tr.Contact(2).Connected)
 				assert.Zero(t, lost.Load(), "the connection may be the only way to the host")
-				assert.Equal(t, tt.dialed, dialed.Load(), "calls of Events.Dialed")
+				assert.EqualValues(t, 1, dialed.Load(), "calls of Events.Dialed")
 			})
 		})
 	}

@@ -45,7 +45,7 @@ type Events struct {
 	Deliver func([]wire.Frame)
 	// Connected: another host has connected to this one.
 	Connected func(*wire.Remote)
-	// Dialed: this host has connected to another one, at an address from a Config or a log.
+	// Dialed: this host has connected to another one.
 	Dialed func(*wire.Remote)
 	// Identified gets the results of Transport.Identify.
 	Identified func(address string, there belonging.Identity)

@@ -24,6 +24,14 @@ var tableLosses = []Mutant{
 		New:      "r.Recovered = nil",
 	},
 	{
+		Number: "701", Name: "only-the-listed-address-is-audited", File: "internal/replica/engine/extents.go",
+		Test:     "TestOlderCopyEndsUnderAnyName",
+		Change:   "A host ignores the extents of a member that announces another address than its listed one.",
+		Expected: rules(OneHistory),
+		Old:      "answers := f.Known &&",
+		New:      "answers := len(e.order) > 0 && e.order[0].members.Addresses[f.From] == f.Remote.Address && f.Known &&",
+	},
+	{
 		Number: "210d", Name: "extent-beyond-the-sync", File: "internal/replica/engine/extents.go",
 		Change:   "A host tells of more than it has synced, so a crash looks like an older copy.",
 		Expected: rules(Recovery),

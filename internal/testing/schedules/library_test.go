@@ -245,7 +245,7 @@ var ofLibrary = []saved{
 	},
 	{
 		name:   "a host audits a member that it has first dialed at a claimed address",
-		undo:   replace("internal/testing/simhost/network.go", `p.link.claimed && p.addresses.IsNamed(p.link.address)`, `false`),
+		undo:   replace("internal/replica/engine/remotes.go", `e.remotes.answering[r.ID] = r.Run`, `if !r.Claimed { e.remotes.answering[r.ID] = r.Run }`),
 		breaks: mutants.OneHistory,
 		schedule: `seed 20270104380502, 2 members, snapshots after 2132 bytes, slow reads
 37 slow 1 2 470
