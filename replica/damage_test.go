@@ -66,7 +66,7 @@ func TestDamagedGroupDoesNotStart(t *testing.T) {
 		status := h.hosts[3].Status()
 		for _, group := range lost {
 			require.Contains(t, status[group-1].Stopped, "must be replaced")
-			require.NoError(t, h.hosts[3].Remove(group))
+			require.NoError(t, h.hosts[3].Remove(group, replica.Force))
 		}
 		require.Len(t, h.hosts[3].Groups(), groups-len(lost))
 	})

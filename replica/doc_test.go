@@ -14,7 +14,7 @@ package replica_test
 //	snapshots, their turns, and lagging members              lag stalls turns fetch
 //	options, directories, and shutdown                       config dir private second close
 //	bootstrap, and the addresses of members                  bootstrap founding peers byaddress move
-//	membership changes, and refused ones                     membership nonvoter promotion settled hostreplace return guards
+//	membership changes, and refused ones                     membership nonvoter promotion settled hostreplace return guards copies
 //	failover, and which member leads                         leader leaderless failover balance health congestion
 //	programs that look alike: see settled-cases.md           twins
 //	connections and TLS                                      connections listener unreachable checksums tls

@@ -34,6 +34,9 @@ var (
 	// ErrDiverged: Member.Verify found that the members' states differ. If the state machine does not implement
 	// [Digester], only their snapshot bytes are known to differ. The message names the members.
 	ErrDiverged = engine.ErrDiverged
+	// ErrLastCopy: [Member.Remove] or [Host.Remove] has refused to give up what may be the last intact copy of the
+	// state. [Force] overrides that.
+	ErrLastCopy = engine.ErrLastCopy
 	// ErrGap: [Member.Commands] cannot resume from the given token, because that part of the log was compacted, a
 	// backup was restored, or the cluster was recovered.
 	ErrGap = host.ErrGap

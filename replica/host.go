@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -123,22 +124,27 @@ func (h *Host) Member(group uint64) AnyMember {
 	return m
 }
 
-// Remove removes the data of a group from this host. Use it after the member has stopped with [ErrRemoved], or call
-// it on every host to delete the whole group. A member that has stopped for another reason may hold the only copy.
+// Remove removes the data of a group from this host. Use it after the member has stopped with [ErrRemoved]. To delete
+// the whole group, call [Member.Close] and then Remove on every host.
+//
+// In any other case this host may hold the only copy, so Remove needs [Force]: if the member has failed, if a recovery
+// has removed it, or if the group was not started since NewHost. Force turns off only this check.
+//
 // The group must not be running here. The host keeps the group's last term and vote, so it can safely rejoin later:
 // start the group with Group.Join, and call [Member.Add] on another host. If the data was already removed, Remove
 // returns nil.
 //
 // The error matches:
 //   - [ErrClosed] if the host is closed;
+//   - [ErrLastCopy] if the call needs Force;
 //   - [ErrConfig] if the group is running;
 //   - [ErrConfig] if the group has no data on this host and was not started since NewHost;
 //   - [ErrFull] if there is no disk space to record the removal. Free some space, and call Remove again.
 //
 // The log records which groups were removed. If that record is corrupt, the host keeps running, but refuses new
 // groups.
-func (h *Host) Remove(group uint64) error {
-	return h.host.Remove(group)
+func (h *Host) Remove(group uint64, options ...ChangeOption) error {
+	return h.host.Remove(group, slices.Contains(options, Force))
 }
 
 // Replace replaces an old host with a new one, in every group of this host. The argument former is the old host's

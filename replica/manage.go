@@ -45,9 +45,12 @@ type AnyMember interface {
 // ChangeOption is an option for a membership change.
 type ChangeOption int
 
-// Force makes the leader accept a membership change even if it could leave too few running voters for a majority.
-// If that happens, the cluster is unavailable until enough voters are back. Without Force, the leader rejects such
-// a change, and treats a voter as down if it has announced a planned stop ("raftctl ok-to-stop").
+// Force turns off these checks of a membership change:
+//   - A working majority must remain. A voter counts as down if it has announced a planned stop ("raftctl
+//     ok-to-stop"). If a forced change leaves too few voters, the cluster is unavailable until enough are back.
+//   - A removal must leave an intact state: see [Member.Remove].
+//
+// For [Host.Remove], it turns off the check of why the group has stopped.
 //
 // Normally, a membership change returns nil only once a majority of the voters has recorded that the change is
 // committed. A forced change may leave no such majority, so Force limits that wait to 30 ticks (see Config.Tick).
@@ -95,6 +98,10 @@ func (m *Member[M, C, R]) Replace(ctx context.Context, former, id uint64, addres
 }
 
 // Remove removes a member. That member stops with [ErrRemoved], and its id cannot be used again.
+//
+// Unless [Force] is used, the error matches [ErrLastCopy] if the member may have the last intact state: it is not known
+// to be corrupt, and each other member is corrupt, has diverged, lacks the state or does not respond. The same check
+// holds up a replacement, also an automatic one, until the new member has an intact state.
 //
 // If the member has been removed already, Remove returns an error that matches [ErrNoEffect] and says so. A retry
 // after [ErrUnknownOutcome] therefore fails if the first call has taken effect. ErrNoEffect has other causes too,

@@ -22,7 +22,7 @@ var joining = replica.Group{ID: 1, Join: true}
 // renew removes the data of group 1 from a host, and starts a new member there.
 func (h *hosts) renew(id uint64) {
 	_ = h.members[id][1].Close() // it may have ended with an error
-	require.NoError(h.t, h.hosts[id].Remove(1))
+	require.NoError(h.t, h.hosts[id].Remove(1, replica.Force))
 	h.startOn(id, joining)
 }
 

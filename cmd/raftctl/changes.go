@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/raft/raft/internal/cli"
 	"github.com/raft/raft/internal/cmdline"
 	"github.com/raft/raft/internal/remote"
+	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/replica/admin"
 )
 
@@ -31,7 +33,7 @@ func (s *session) remove(ctx context.Context, args []string) error {
 		return err
 	}
 	if err := checkRemovable(&a.Status, strings.TrimSpace(args[0])); err != nil && !s.force {
-		return refusef("%v. If its data is lost, use --force", err)
+		return refusef("%v. If its data is lost, use --force, which %s", err, engine.ForceEffect)
 	}
 	// Unlike restore, this needs no --yes in a script.
 	if !s.yes && cmdline.IsTerminal(s.In) && cmdline.IsTerminal(s.Err) {
@@ -43,7 +45,8 @@ func (s *session) remove(ctx context.Context, args []string) error {
 	return s.changeAt(ctx, a, "remove", admin.Change{Member: args[0]})
 }
 
-// checkRemovable keeps a member that may have the last intact state. The leader checks only the majority.
+// checkRemovable keeps a member that may have the last intact state. The cluster does that itself, unless both its leader
+// and the member that gets the request run 0.14.
 func checkRemovable(st *admin.Status, member string) error {
 	mayBeIntact := func(m admin.Member) bool { return isNamed(m, member) && m.Role != admin.RoleJoining && !isCorrupt(m) }
 	if st.Totals != nil || !slices.ContainsFunc(st.Members, mayBeIntact) {
@@ -108,7 +111,11 @@ func (s *session) changeAt(ctx context.Context, a *remote.Answer, route string, 
 		return err
 	}
 	p := s.StartProgress(func(int64) string { return "waiting for " + a.URL.Host })
-	return s.post(ctx, a, route, nil, bytes.NewReader(body), p)
+	err = s.post(ctx, a, route, nil, bytes.NewReader(body), p)
+	if refusal, is := errors.AsType[*admin.Error](err); is && refusal.Code == admin.CodeLastCopy {
+		return refusef("%v", err)
+	}
+	return err
 }
 
 // post makes a call that may change the cluster, ends p, and prints the result.

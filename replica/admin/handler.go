@@ -277,6 +277,9 @@ func errorOf(err error) *Error {
 			e.Code = CodeUnavailable
 		}
 	}
+	if errors.Is(err, replica.ErrLastCopy) {
+		e.Code = CodeLastCopy
+	}
 	if errors.Is(err, replica.ErrDiverged) {
 		e.Code = CodeDiverged
 	}
@@ -290,6 +293,7 @@ var statuses = map[Code]int{
 	CodeNotFound:  http.StatusNotFound,
 	CodeMethod:    http.StatusMethodNotAllowed,
 	CodeRefused:   http.StatusConflict,
+	CodeLastCopy:  http.StatusConflict,
 	CodeDiverged:  http.StatusConflict,
 }
 

@@ -216,8 +216,8 @@ type Change struct {
 	// Address. If there is none, it asks the host at Address for its id, and waits up to a minute for a response.
 	ID      ID     `json:"id,omitempty"`
 	Address string `json:"address,omitempty"`
-	// NonVoter and Force are options for the membership change. NonVoter makes the member a non-voter. Force allows
-	// the change even if too few running voters may remain for a majority. See replica.NonVoter and replica.Force.
+	// NonVoter and Force are options for the membership change. NonVoter makes the member a non-voter. Force turns off
+	// the checks that a working majority and an intact state remain. See replica.NonVoter and replica.Force.
 	NonVoter bool `json:"non_voter,omitempty"`
 	Force    bool `json:"force,omitempty"`
 }
@@ -253,6 +253,7 @@ const (
 	CodeNotFound    Code = "not-found"   // 404: there is no such route, group or member
 	CodeMethod      Code = "method"      // 405: the route requires a different HTTP method
 	CodeRefused     Code = "refused"     // 409: the cluster refuses the call
+	CodeLastCopy    Code = "last-copy"   // 409: the member may have the last intact state
 	CodeDiverged    Code = "diverged"    // 409: verify has found different states, or snapshots
 	CodeUnavailable Code = "unavailable" // 503: the request timed out, or the member has stopped; 504 if UnknownOutcome is set
 )

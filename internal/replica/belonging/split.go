@@ -63,7 +63,7 @@ func (s *State) met(host uint64, recovered bool) {
 		return
 	}
 	if !recovered && s.isHalfAdded() && s.isLongLeaderless() {
-		s.end(errExpelled) // nobody would complete its addition
+		s.end(ErrExpelled) // nobody would complete its addition
 		return
 	}
 	if s.recovery == nil {

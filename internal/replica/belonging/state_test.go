@@ -137,7 +137,7 @@ func TestHalfAddedMemberEndsWhenItsClusterWasRecovered(t *testing.T) {
 	w.now = 2 * ElectionTicks
 	require.Equal(t, "Identify", kinds(w.Handle(Ticked{})))
 	require.Equal(t, "Reach Send", kinds(w.Handle(Identified{Address: "a:2", There: Identity{ID: 2, Address: "a:2"}})))
-	require.Equal(t, []Action{End{Err: errExpelled}}, w.Handle(w.frame(2, wire.FrameRecovered, w.Cluster())))
+	require.Equal(t, []Action{End{Err: ErrExpelled}}, w.Handle(w.frame(2, wire.FrameRecovered, w.Cluster())))
 }
 
 func TestFounderAnswersARepeatedIntroductionOnlyIfItsAnswerMayBeLost(t *testing.T) {

@@ -20,6 +20,7 @@ var (
 	ErrDeposed        = errors.New("replica: this member has lost leadership")
 	ErrDiverged       = comparison.ErrDiverged
 	ErrOverloaded     = errors.New("replica: overloaded")
+	ErrLastCopy       = errors.New("replica: this may be the last intact copy of the state")
 	ErrClosed         = errors.New("replica: closed")
 	ErrConfig         = errors.New("replica: invalid config")
 )

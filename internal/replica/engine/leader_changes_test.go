@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -127,4 +128,49 @@ func TestMembershipOnlyALeaderCallsAProposerRemoved(t *testing.T) {
 	assert.Equal(t, tryAgain, m.g.judgeForwarded(&raftpb.Message{From: 2}))
 	m.g.leader.isSelf = true
 	assert.Equal(t, refusedSender, m.g.judgeForwarded(&raftpb.Message{From: 2}))
+}
+
+func TestFollowerKeepsTheLastIntactStateUnderALeaderOfTheLastRelease(t *testing.T) {
+	for name, tt := range map[string]struct {
+		current, flawed, force bool // of the leader, and of the change
+		want                   refusal
+	}{
+		"the leader is flawed": {flawed: true, want: refusedLastCopy},
+		"it is intact":         {want: accepted},
+		"by force":             {flawed: true, force: true, want: accepted},
+		"it makes the check":   {flawed: true, current: true, want: accepted},
+	} {
+		m := newEngineMember(t)
+		m.engine.greeted(&wire.Remote{ID: 2, DirID: testDirOf(2), Current: tt.current})
+		require.NoError(t, m.g.rn.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, To: 1, Term: 5}))
+		removal := belonging.Change(raftpb.ConfChangeRemoveNode, 1, belonging.ChangeDetails{Force: tt.force})
+		got := m.g.judge(removal)
+		if got == tryAgain {
+			status := Status{ID: 2, Flawed: tt.flawed, Answer: &health.Answer{}}
+			m.g.census.told(statusAnswer{Survey: m.g.census.id + 1, Status: status})
+			require.Equal(t, tryAgain, m.g.judge(removal), "an earlier response proves nothing")
+			m.g.census.told(statusAnswer{Survey: m.g.census.id, Status: status})
+			got = m.g.judge(removal)
+		}
+		assert.Equal(t, tt.want, got, name)
+	}
+}
+
+func TestKindOfCopy(t *testing.T) {
+	for name, tt := range map[string]struct {
+		said Status
+		want copyKind
+	}{
+		"no response": {Status{}, copyUnknown},
+		"intact":      {Status{Answer: &health.Answer{Signs: health.SlowDisk}}, copyIntact},
+		"flawed":      {Status{Answer: &health.Answer{}, Flawed: true}, copyCorrupt},
+		"damaged":     {Status{Answer: &health.Answer{Signs: health.Damaged | health.NoState}}, copyCorrupt},
+		"no state":    {Status{Answer: &health.Answer{Signs: health.NoState}}, copyLacking},
+		"diverged":    {Status{Answer: &health.Answer{}, Members: []MemberStatus{{ID: 2, Diverged: true}}}, copyLacking},
+	} {
+		g := newEngineMember(t).g
+		g.census = &census{answers: map[uint64]Status{2: tt.said}}
+		v := g.facts()
+		assert.Equal(t, tt.want, g.copyOf(v, v.Member(2)), name)
+	}
 }

@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/raftlog"
@@ -116,18 +118,12 @@ func (h *Host) Groups() []uint64 {
 }
 
 // Remove implements replica.Host.Remove.
-func (h *Host) Remove(group uint64) error {
+func (h *Host) Remove(group uint64, force bool) error {
 	if err := h.enter(group); err != nil {
 		return err
 	}
 	defer h.running.Done()
-	wasStarted := func() bool {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		_, started := h.endings[group]
-		return started
-	}
-	err := h.RemoveData(group, wasStarted, func(b *raftlog.Batch) error {
+	err := h.RemoveData(group, func() error { return h.checkRemoval(group, force) }, func(b *raftlog.Batch) error {
 		written := make(chan error, 1)
 		h.writer.Submit(b, func(err error) { written <- err })
 		return <-written
@@ -138,6 +134,29 @@ func (h *Host) Remove(group uint64) error {
 		delete(h.endings, group)
 	}
 	return err
+}
+
+// checkRemoval returns why the data of a group that does not run must stay, or nil.
+func (h *Host) checkRemoval(group uint64, force bool) error {
+	h.mu.Lock()
+	why, started := h.endings[group]
+	h.mu.Unlock()
+	hasData := h.log.Has(group)
+	givenUp := why == engine.ErrClosed || why == engine.ErrRemoved // a failure of the state machine may wrap them
+	switch {
+	case !hasData && !started && !h.placement.IsRemoved(group): // an earlier removal may have failed halfway
+		return fmt.Errorf("%w: group %d has no data on this host", engine.ErrConfig, group)
+	case !hasData || givenUp || force:
+		return nil
+	}
+	cause := "was not started since NewHost"
+	if errors.Is(why, belonging.ErrExpelled) {
+		cause = "was recovered on another host, which may lack acknowledged commands"
+	} else if started {
+		cause = "has failed on this host"
+	}
+	return fmt.Errorf("%w: group %d %s. If the group's other hosts have all that you need, call Remove with Force, "+
+		"which turns off only this check", engine.ErrLastCopy, group, cause)
 }
 
 // Resign makes all leaders of this host hand over, and waits for that at most an election timeout.

@@ -72,7 +72,7 @@ func TestGroupRestartWaitsForRefusedWrites(t *testing.T) {
 	m, count := startAndCount(t, h, 1)
 	require.EqualValues(t, 2, count)
 	stop(m)
-	require.NoError(t, h.Remove(1))
+	require.NoError(t, h.Remove(1, false))
 }
 
 // bulky is a sum whose snapshot does not fit into the buffers of a connection.
