@@ -50,7 +50,8 @@ type ChangeOption int
 //     ok-to-stop"). If a forced change leaves too few voters, the cluster is unavailable until enough are back.
 //   - A removal must leave an intact state: see [Member.Remove].
 //
-// For [Host.Remove], it turns off the check of why the group has stopped.
+// For [Host.Remove], it turns off the check of why the group has stopped. For [Recover] and [RecoverBefore], it turns
+// off the search for running members.
 //
 // Normally, a membership change returns nil only once a majority of the voters has recorded that the change is
 // committed. A forced change may leave no such majority, so Force limits that wait to 30 ticks (see Config.Tick).

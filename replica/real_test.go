@@ -141,3 +141,26 @@ func TestRealSocketsAndDirectories(t *testing.T) {
 		})
 	}
 }
+
+// The ports of these servers stay open after their members have stopped, as those of proxies do.
+func TestRecoverLooksForRunningMembers(t *testing.T) {
+	s := newRealServers(t, 3)
+	members := s.startFounders()
+	add(t, members[1], 1)
+	add(t, members[2], 2)
+	require.NoError(t, members[1].Close())
+	_, err := replica.Recover(s.dirOf(1))
+	require.ErrorContains(t, err, "accepts connections at "+s.address(2))
+	require.ErrorContains(t, replica.RecoverBefore(s.dirOf(1), 1), "accepts connections")
+	members[1] = s.start(1)
+	add(t, members[1], 3)
+
+	for _, m := range members {
+		require.NoError(t, m.Close())
+	}
+	_, err = replica.Recover(s.dirOf(1), replica.Force)
+	require.NoError(t, err)
+	_, err = replica.Recover(s.dirOf(1))
+	require.NoError(t, err, "its own port does not count")
+	add(t, s.start(1), 4)
+}

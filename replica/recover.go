@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"slices"
+
 	"github.com/raft/raft/internal/replica/host"
 )
 
@@ -26,21 +28,27 @@ type Recovery struct {
 // history yourself.
 //
 // Stop the other old members before you call Recover. If a majority of them still works, there will be two
-// clusters. The old members can never come back, because the recovered member refuses their connections. While they
-// keep trying to connect, both sides report that in Status.Split.
+// clusters. So Recover fails if a process accepts a TCP connection at the address of another member in the log. It
+// waits up to 5 s for that, and misses members that are unreachable or need Config.Dial. If the process is no member,
+// such as a proxy, pass [Force].
+//
+// The old members can never come back, because the recovered member refuses their connections. While they keep
+// trying to connect, both sides report that in Status.Split.
 //
 // Recover also accepts a directory that Open rejects because it was found to be an outdated copy. It rejects a
 // directory whose state is marked as corrupt, with an error that matches raft.ErrDataLoss.
 //
 // For the directory of a Host, the error matches [ErrConfig]: use RecoverGroups.
-func Recover(dir string) (r *Recovery, err error) {
-	recovery, err := host.Recover(dir)
+func Recover(dir string, options ...ChangeOption) (r *Recovery, err error) {
+	recovery, err := host.Recover(dir, slices.Contains(options, Force))
 	return (*Recovery)(recovery), err
 }
 
 // RecoverGroups is like Recover, for some groups of a Host that is not running. Recover each group only on the host
 // that has the newest log of that group. After an error, repeat the call. The other hosts can rejoin the group once
-// they have deleted their old data for it with [Host.Remove].
+// they have deleted their old data for it with [Host.Remove] and [Force].
+//
+// The other hosts may go on running, so RecoverGroups does not look for running members. "raftctl recover" can ask them.
 func RecoverGroups(dir string, groups ...uint64) (map[uint64]Recovery, error) {
 	done, err := host.RecoverGroups(dir, groups...)
 	recovered := map[uint64]Recovery{}
@@ -61,7 +69,9 @@ func RecoverGroups(dir string, groups ...uint64) (map[uint64]Recovery, error) {
 // RecoverBefore fails if a snapshot or the database of a [Persistent] state machine already includes the command at
 // index. If the process was killed, RecoverBefore cannot tell how far the database got, so the next [Open] makes
 // that check instead. For the directory of a [Host], use [RecoverGroupBefore].
-func RecoverBefore(dir string, index uint64) error { return host.RecoverBefore(dir, index) }
+func RecoverBefore(dir string, index uint64, options ...ChangeOption) error {
+	return host.RecoverBefore(dir, index, slices.Contains(options, Force))
+}
 
 // RecoverGroupBefore is like [RecoverBefore], for one group of a [Host] that is not running.
 func RecoverGroupBefore(dir string, group, index uint64) error {

@@ -127,7 +127,7 @@ func TestWrongCommandLines(t *testing.T) {
 		"backup --keep 2 -":                       "needs a directory",
 		"backup --keep 2 --check hourly":          "cannot be used with",
 		"set-aside data":                          "no URL specified",
-		"recover --url 127.0.0.1:1 data":          "only with --if-stopped",
+		"recover --if-stopped --force data":       "cannot be used with",
 		"recover --if-stopped data":               "no URL specified",
 		"restore -":                               "--yes",
 		"recover":                                 "DIR is missing",

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"net"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/raft/raft/internal/cmdline"
@@ -50,8 +51,11 @@ func (f *Flags) Define(set *flag.FlagSet, getenv func(string) string) {
 	set.Func("timeout", "give up after this `TIME`; by default, long calls end if they stall", cmdline.PositiveDuration(&f.Timeout))
 }
 
-// HasURLFlag reports whether the command line names a URL.
-func (f *Flags) HasURLFlag() bool { return len(f.urls) > 0 || f.urlFile != "" }
+// HasURLs reports whether a flag or a variable names URLs.
+func (f *Flags) HasURLs() bool {
+	list, err := f.setting("URL", strings.Join(f.urls, ","), f.urlFile)
+	return list != "" || err != nil // Endpoints returns that error
+}
 
 func (f *Flags) addGroups(list string) error {
 	items := cmdline.Items(list)

@@ -124,3 +124,7 @@ func TestSnapshotTransferEndsWithMember(t *testing.T) {
 	received, _ := io.Copy(io.Discard, conn) // the connection may end with a reset
 	assert.Less(t, received, answer.Snapshot.Size)
 }
+
+func TestListeningPassesAddressesOfConfigDial(t *testing.T) {
+	require.Empty(t, Listening(t.Context(), map[uint64]string{1: "", 2: "first", 3: "/run/member.sock"}))
+}

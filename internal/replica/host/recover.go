@@ -24,16 +24,29 @@ import (
 type Recovery struct{ ID, Kept, Committed uint64 }
 
 // Recover implements replica.Recover.
-func Recover(dir string) (r *Recovery, err error) {
+func Recover(dir string, force bool) (r *Recovery, err error) {
 	err = withLog(dir, func(me *Identity, log *raftlog.Log) (err error) {
 		if hasGroupsOfHost(log) {
 			// Other groups may need the connections that Recover would refuse.
 			return fmt.Errorf("%w: %s is the data directory of a multi-group Host: use RecoverGroups", engine.ErrConfig, dir)
 		}
-		r, err = recoverGroup(me, log, 0, 0, true)
+		r, err = recoverSingle(me, log, 0, force)
 		return err
 	})
 	return r, engine.ExplainLoss("member", err)
+}
+
+// recoverSingle recovers the member of replica.Open. Unlike other hosts of a group, its peers have no reason to run.
+func recoverSingle(me *Identity, log *raftlog.Log, before uint64, force bool) (*Recovery, error) {
+	if err := refuseDamaged(marks{me: me}); err != nil {
+		return nil, err // a damaged member may be unable to tell its peers
+	}
+	if !force {
+		if err := refuseBesideMembers(me, log); err != nil {
+			return nil, err
+		}
+	}
+	return recoverGroup(me, log, 0, before, true)
 }
 
 // hasGroupsOfHost reports whether a log has other groups than that of a single member.

@@ -35,16 +35,20 @@ var errNoIndex = fmt.Errorf("%w: log index 0 is invalid, because the first index
 	"as shown in the error that stopped the member", engine.ErrConfig)
 
 // RecoverBefore implements replica.RecoverBefore.
-func RecoverBefore(dir string, index uint64) error {
+func RecoverBefore(dir string, index uint64, force bool) error {
 	if index == 0 {
 		return errNoIndex
 	}
-	return withLog(dir, func(me *Identity, log *raftlog.Log) error {
+	return withLog(dir, func(me *Identity, log *raftlog.Log) (err error) {
 		groups := append(slices.DeleteFunc(log.Groups(), IsPage), 0)
 		if len(groups) > 2 {
 			return fmt.Errorf("%w: %s holds several groups of a Host: use RecoverGroupBefore", engine.ErrConfig, dir)
 		}
-		_, err := recoverGroup(me, log, groups[0], index, groups[0] == 0)
+		if groups[0] == 0 {
+			_, err = recoverSingle(me, log, index, force)
+		} else {
+			_, err = recoverGroup(me, log, groups[0], index, false)
+		}
 		return err
 	})
 }

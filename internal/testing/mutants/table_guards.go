@@ -34,4 +34,12 @@ var tableGuards = []Mutant{
 		New:      "	case !hasData || givenUp || force || started:",
 		Test:     "TestHostKeepsWhatMayBeTheOnlyCopy",
 	},
+	{
+		Number: "864", Name: "recovery-beside-running-members", File: "internal/replica/host/recover_running.go",
+		Change:   "A recovery finds no running member, and makes a second cluster.",
+		Expected: []string{Recovery},
+		Old:      "		return !listens\n",
+		New:      "		return !listens || id != 0\n",
+		Test:     "TestRecoverLooksForRunningMembers",
+	},
 }
