@@ -43,6 +43,6 @@ const (
 	lostRounds = 2
 	// leastStuck is about the size of a packet, in bytes.
 	leastStuck = 1 << 10
-	// A probation grows to about two minutes, and the brake to about an hour.
-	mostDoublings, mostBraking = 7, 12
+	// A probation grows to about two minutes, and the brake and the wait after a repeated complaint to about an hour.
+	mostDoublings, mostBraking, mostComplaints = 7, 12, 6
 )

@@ -68,27 +68,6 @@ type record struct {
 	passed, passedAt uint64
 }
 
-// complaint follows the sign Unanswered of a follower.
-type complaint struct {
-	// The follower has last complained of this leader at the tick `at`.
-	leader, at uint64
-	// repeated: it has complained of the former leader, too. So the cause is its own, and no handover helps.
-	repeated bool
-}
-
-func (c *complaint) told(complains bool, leader, now uint64) {
-	switch {
-	case leader == 0:
-	case complains:
-		*c = complaint{leader: leader, at: now, repeated: c.isRecent(now) && (c.repeated || c.leader != leader)}
-	case leader == c.leader:
-		*c = complaint{}
-	}
-}
-
-// isRecent leaves the follower time to miss the answers of the next leader.
-func (c *complaint) isRecent(now uint64) bool { return c.leader != 0 && now < c.at+stallTicks }
-
 type report struct {
 	signs Signs
 	at    uint64

@@ -244,6 +244,15 @@ var ofLibrary = []saved{
 3 slow-disks 1 68 1000000 group 2`,
 	},
 	{
+		name:   "the only caller is served if its commands miss two leaders in a row, each for a fault of its own",
+		undo:   replace("internal/replica/engine/group_receive.go", `g.health.Forwarded(m.From, g.leader.id)`, ``),
+		breaks: mutants.Progress,
+		schedule: `seed 20270104328967, 3 members, snapshots after 3649 bytes, idle groups rest, with lasting faults
+0 hidden 0 75 1000000
+2 mend 0 11 1000000
+3 large-in 0 92 1000000`,
+	},
+	{
 		name:   "a host audits a member that it has first dialed at a claimed address",
 		undo:   replace("internal/replica/engine/remotes.go", `e.remotes.answering[r.ID] = r.Run`, `if !r.Claimed { e.remotes.answering[r.ID] = r.Run }`),
 		breaks: mutants.OneHistory,

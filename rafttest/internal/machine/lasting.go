@@ -70,11 +70,6 @@ func (f *lastingFault) String() string {
 	return fmt.Sprintf("%s of host %d since step %d", f.kind, f.host.id, f.since)
 }
 
-// losesCommands reports whether the fault can keep a follower's commands from a leader whose heartbeats arrive.
-func (f *lastingFault) losesCommands() bool {
-	return slices.Contains([]string{faultHidden, faultLargeIn, faultLargeOut, faultLarge}, f.kind)
-}
-
 // newFault returns the fault of an event, or nil if the members that it needs do not run.
 func (r *machineRun) newFault(e machineEvent) *lastingFault {
 	g := r.inSlot(e.group)

@@ -29,8 +29,6 @@ const (
 	flapSteps, mostReturns, outageSteps = 600 * stepsPerTick, 4, 25 * stepsPerTick
 	// pauseSteps is the longest pause between the commands of a client.
 	pauseSteps = 12 * stepsPerTick
-	// complaintSteps is how long the members remember that the commands of a follower have not reached its leader.
-	complaintSteps = 60 * stepsPerTick
 )
 
 // trialsRun is a cluster that has few faults at a time, so that the simulator knows what is true.
@@ -39,8 +37,6 @@ type trialsRun struct {
 	callers map[*machineMember]*caller
 	// only is the one host that has clients, or nil if all have.
 	only *machineHost
-	// complaintsEnd is the step until which a former fault may have left a complaint.
-	complaintsEnd int
 	// changed is the step at which a fault has last begun or ended. No former fault explains an alarm from calmAt on.
 	changed, calmAt int
 	// promised is a group that must go on, whatever its faults are, because the library has said so in promise.
@@ -146,11 +142,9 @@ func (r *trialsRun) tryFault(g *machineGroup, e machineEvent) {
 	}
 	r.inflict(f)
 	r.changed = r.now
-	// This is the settled case "second complaint", which only the commands of another follower end.
-	mayBlameCaller := r.now < r.complaintsEnd && f.losesCommands()
 	r.only = nil
 	all := slices.DeleteFunc(g.votersFrom(0), func(m *machineMember) bool { return m.condition() != sound })
-	if usesOneHost && !mayBlameCaller && len(all) > 0 && len(r.groups) == 1 {
+	if usesOneHost && len(all) > 0 && len(r.groups) == 1 {
 		r.only = all[noise/300%uint64(len(all))].host
 	}
 	m := g.member(f.host.id)
@@ -223,9 +217,6 @@ func (r *trialsRun) work(steps int, done func() bool) bool {
 		r.step()
 		if r.now%stepsPerTick != 0 {
 			continue
-		}
-		if slices.ContainsFunc(r.lasting, (*lastingFault).losesCommands) {
-			r.complaintsEnd = r.now + complaintSteps
 		}
 		for _, g := range r.groups {
 			r.noteLeader(g)
