@@ -78,7 +78,7 @@ const (
 	splitHelp    = "1 on split brain: a member was recovered into a new cluster, but its old cluster is still running."
 	troubledHelp = "1 if this member is too unhealthy to count towards a majority or to be the leader. " +
 		"On a multi-group host, 1 if that is true in any group."
-	spareHelp = "How many more voter failures the cluster can tolerate; negative without a working majority. " +
+	spareHelp = "How many more voter failures the cluster can tolerate; at most 0 without a leader, and negative without a working majority. " +
 		"On a multi-group host, the minimum over all groups."
 )
 

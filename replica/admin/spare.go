@@ -25,6 +25,8 @@ func whyNoSpare(spare, voters int, fit []uint64, reports ...replica.Status) stri
 		return ""
 	case strings.Contains(reports[0].Notice, reservedStop):
 		return ", because a member has reserved a stop"
+	case !slices.ContainsFunc(reports, func(r replica.Status) bool { return r.Leader != 0 }):
+		return ", because no leader is known"
 	}
 	for _, r := range reports {
 		members := roster(r.Members)

@@ -76,11 +76,11 @@ func (v *view) electing() bool {
 	return v.leader == 0 && len(v.own.Members) > 0 && v.own.Unready == "" && v.own.Spare >= 0
 }
 
-// spare returns how many voters may fail. A member that is not ready may lack the latest changes, or most links. Then
-// one that is ready knows better.
+// spare returns how many voters may fail. A member that is not ready may lack the latest changes, or most links, and
+// one without a leader reports no spare. Then one that is ready and has a leader knows better.
 func (v *view) spare() int {
 	readyWithLeader := func(r replica.Status) bool { return r.Unready == "" && r.Leader != 0 }
-	if at := slices.IndexFunc(v.reports, readyWithLeader); at >= 0 && v.own.Unready != "" {
+	if at := slices.IndexFunc(v.reports, readyWithLeader); at >= 0 && !readyWithLeader(v.own) {
 		return v.reports[at].Spare
 	}
 	return v.own.Spare

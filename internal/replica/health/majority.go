@@ -162,11 +162,12 @@ func (s *State) Answer(v *View) *Answer {
 }
 
 // Spare returns how many more voters may fail, whichever they are. It is negative if too many have failed.
-// A reserved stop lowers it, but not below 0: that member still works.
+// A reserved stop lowers it, but not below 0: that member still works. Only a leader finds out who stores no entries,
+// so a member without one reports no spare.
 func (s *State) Spare(v *View) int {
 	fit := func(m *Member) bool { return !s.Signs(v, m).Unfit() }
-	if margin := v.margin(fit); margin <= 0 {
-		return margin
+	if margin := v.margin(fit); margin <= 0 || v.Leader == 0 {
+		return min(margin, 0)
 	}
 	team := v.team(func(m *Member) bool { return fit(m) && !m.Joining && !m.Host.Departs() })
 	return max(0, v.margin(func(m *Member) bool { return slices.Contains(team, m) }))

@@ -100,7 +100,15 @@ var tableHealth = []Mutant{
 		New:      `return true`,
 	},
 	{
-		Number: "363c", Name: "stop-without-an-answer", File: healthDir + "majority.go",
+		Number: "363c", Name: "spare-without-a-leader", File: healthDir + "majority.go",
+		Test:     "TestHealthScripts",
+		Change:   "A member without a leader counts a voter as spare, although another one may store no entries.",
+		Expected: rules(TrueStatus),
+		Old:      `margin <= 0 || v.Leader == 0`,
+		New:      `margin <= 0`,
+	},
+	{
+		Number: "363d", Name: "stop-without-an-answer", File: healthDir + "majority.go",
 		Change:   "A member may stop although another one has not answered its survey.",
 		Expected: rules(TrueStatus),
 		Old:      `case v.Surveyed:`,

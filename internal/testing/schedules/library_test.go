@@ -253,6 +253,15 @@ var ofLibrary = []saved{
 3 large-in 0 92 1000000`,
 	},
 	{
+		name:   "a member without a leader reports no spare, because another one may store no entries",
+		undo:   replace("internal/replica/health/majority.go", `margin <= 0 || v.Leader == 0`, `margin <= 0`),
+		breaks: mutants.TrueStatus,
+		schedule: `seed 20270104342417, 5 members, snapshots after 827 bytes, idle groups rest, with lasting faults
+4 apart 5 93 1000000
+5 large-in 0 6 1000000
+6 try-spare 5 21 1000000`,
+	},
+	{
 		name:   "a host audits a member that it has first dialed at a claimed address",
 		undo:   replace("internal/replica/engine/remotes.go", `e.remotes.answering[r.ID] = r.Run`, `if !r.Claimed { e.remotes.answering[r.ID] = r.Run }`),
 		breaks: mutants.OneHistory,

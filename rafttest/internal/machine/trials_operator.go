@@ -65,18 +65,10 @@ func (r *trialsRun) tryStop(g *machineGroup, e machineEvent) {
 	}
 }
 
-// missesVerdict reports whether a member knows no leader, which alone could tell it that another one stores no entries.
-func (m *machineMember) missesVerdict() bool {
-	runsInVain := func(other *machineMember) bool {
-		return other != m && other.sim != nil && other.condition() == disabled
-	}
-	return m.sim.Status().Leader == 0 && slices.ContainsFunc(m.group.members, runsInVain)
-}
-
 // trySpare stops as many voters as a member says may fail, and those first that work best.
 func (r *trialsRun) trySpare(g *machineGroup, e machineEvent) {
 	m := g.chosen(e.member)
-	if m == nil || !r.knowable(g) || m.missesVerdict() {
+	if m == nil || !r.knowable(g) {
 		return
 	}
 	voters := g.votersFrom(e.other % 3)

@@ -98,12 +98,20 @@ func alarm(s simhost.Status) string {
 		return "the member is not ready"
 	case len(s.Warnings) > 0:
 		return s.Warnings[0]
-	case s.Spare != (voters-1)/2:
+	case s.Spare != spareOf(s, (voters-1)/2):
 		return fmt.Sprintf("the cluster can lose %d of its %d voters, which is not the number for a healthy one", s.Spare, voters)
 	case s.MustStay != "" && voters > 2:
 		return "the member must not be stopped: " + s.MustStay
 	}
 	return ""
+}
+
+// spareOf returns what a member must report if so many voters may fail. During an election, it cannot know that any may.
+func spareOf(s simhost.Status, truth int) int {
+	if s.Leader == 0 {
+		return min(truth, 0)
+	}
+	return truth
 }
 
 // checkAlarmsEnd checks that all alarms end after the faults, without a command that wakes the group.
@@ -206,7 +214,7 @@ func (r *trialsRun) checkSound(m *machineMember) {
 	s := m.sim.Status()
 	voters := m.sim.View().Voters
 	allAnswer := !r.maySeemSilent() // a silence excuses alarms, but not the lack of one
-	if s.Spare > g.spare(voters, doubtful) || allAnswer && s.Spare < g.spare(voters, sound) {
+	if s.Spare > g.spare(voters, doubtful) || allAnswer && s.Spare < spareOf(s, g.spare(voters, sound)) {
 		r.failIn(g, TrueStatus, "%v reports that the cluster can lose %d voters, but the true number is from %d to %d",
 			m, s.Spare, g.spare(voters, sound), g.spare(voters, doubtful))
 	}
