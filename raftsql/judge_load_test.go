@@ -51,8 +51,11 @@ func TestSlowCommitsFailNoTransactions(t *testing.T) {
 	tier.LongWithRace(t)
 	for name, seed := range map[string]uint64{"rare ones": 17985951660052, "all, with no command alone in its batch": 17990671930057} {
 		s, l := drawSite(seed)
-		got := workload.With(t, s.run(l))
-		assert.EqualValues(t, 100, got.Served(), "%s: %v", name, got)
+		for range 3 { // with some arrivals, a command is alone by chance
+			got := workload.With(t, s.run(l))
+			assert.EqualValues(t, 100, got.Served(), "%s, %+v: %v", name, l, got)
+			l.Seed++
+		}
 	}
 }
 

@@ -10,11 +10,6 @@ const shortBatch = 20 * time.Millisecond
 // BatchSize returns how many of the next entries the machine should apply together. left returns the time until the
 // deadline of an entry, or 0 if no caller on this member has set one.
 func (c Cost) BatchSize(entries int, left func(i int) time.Duration) int {
-	// Only a batch of one shows whether the disk has become slow, or the commands are dear. If they got the blame for
-	// the disk, so few of them would share a Commit that the queue might never drain.
-	if c.PauseIsStale {
-		return 1
-	}
 	fitting := func(d time.Duration) int { return int(min(int64(entries), int64(d/max(1, c.likely())))) }
 	least := fitting(max(shortBatch, windowPauses*c.Pause))
 	for i := 0; i < entries && entries > least; i++ {

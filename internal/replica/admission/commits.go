@@ -4,39 +4,65 @@ import "time"
 
 // commits learns the time of a Commit that fewer commands would not shorten.
 //
-// A batch of at most one command shows that time. Under load, no such batch may come. So after a few long commits,
-// the Meter asks for one: a probe.
+// A batch of at most one command shows that time. Under load, no such batch may come. If the commands then got the blame
+// for a disk that has become slow, so few of them would share a Commit that the queue might never drain.
+// But a slow disk takes as long for many commands as for few, and commands that work in Commit do not.
 type commits struct {
-	fixed, last time.Duration
-	// long counts the batches in a row whose Commit alone has taken as long as a window.
-	long int
-	// suspected is set if the last probe was slow, and the next one must confirm that.
-	suspected bool
+	// measured comes from the batches of at most one command, and inferred from the plateau.
+	measured, inferred time.Duration
+	plateau            plateau
 }
 
-func (c *commits) needProbe() bool { return c.long >= dearBatches }
+// An inferred time starts at this fraction, and doubles with each batch that confirms it. It lets the batches grow.
+// So if commands of varying cost have formed a plateau by chance, a larger batch ends that before much harm is done.
+const firstStep = 16
+
+func (c *commits) fixed() time.Duration { return max(c.measured, c.inferred) }
 
 func (c *commits) note(b Batch) {
-	showsFixed := b.Commands <= 1
-	if b.Commands == 1 && c.needProbe() {
-		showsFixed = c.noteProbe(b.Commit)
+	if b.Commands <= 1 || b.Commit < c.measured {
+		c.measured = max(b.Commit, c.measured*7/8)
 	}
-	if showsFixed || b.Commit < c.fixed {
-		c.fixed = max(b.Commit, c.fixed*7/8)
+	if b.Commands == 0 {
+		return
 	}
-	if b.Commands > 1 && b.Commit > patientPlenty+windowPauses*c.fixed {
-		c.long++
+	c.plateau.add(b)
+	if shown := c.plateau.fixed(); shown > 0 {
+		c.inferred = min(shown, max(shown/firstStep, 2*c.inferred))
 	} else {
-		c.long = 0
+		c.inferred = min(b.Commit, c.inferred/2)
 	}
-	c.last = b.Commit
 }
 
-// noteProbe reports whether the disk is slow. Then each probe takes about as long as a whole batch.
-// If commands work in Commit, one probe may take as long too, because it has met a rare, dear command.
-func (c *commits) noteProbe(took time.Duration) bool {
-	slow := took >= c.last/2
-	confirmed := slow && c.suspected
-	c.suspected = slow && !confirmed
-	return confirmed
+// plateau describes the last batches in a row of which no Commit has taken over twice as long as another.
+type plateau struct {
+	batches           int
+	fewest, most      int // commands
+	shortest, longest time.Duration
+}
+
+// plateauBatches is the least number of batches that show anything.
+const plateauBatches = 5
+
+func (p *plateau) add(b Batch) {
+	if p.batches == 0 || b.Commit > 2*p.shortest || p.longest > 2*b.Commit {
+		*p = plateau{fewest: b.Commands, shortest: b.Commit}
+	}
+	p.batches = min(plateauBatches, p.batches+1)
+	p.fewest, p.most = min(p.fewest, b.Commands), max(p.most, b.Commands)
+	p.shortest, p.longest = min(p.shortest, b.Commit), max(p.longest, b.Commit)
+}
+
+// fixed returns the part of the shortest Commit that the commands cannot explain, or 0 if that is less than half.
+//
+// Batches of 2 to 7 commands take 300 to 350 ms. Then a command adds at most 10 ms, and 280 ms are fixed.
+func (p *plateau) fixed() time.Duration {
+	if p.batches < plateauBatches || p.most == p.fewest {
+		return 0
+	}
+	each := (p.longest - p.shortest) / time.Duration(p.most-p.fewest)
+	if explained := times(p.fewest, each); explained <= p.shortest/2 {
+		return p.shortest - explained
+	}
+	return 0
 }

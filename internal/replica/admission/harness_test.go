@@ -65,7 +65,11 @@ func (m *onDisk) Apply(cost time.Duration) bool {
 }
 
 func (m *onDisk) Commit(uint64) error {
-	time.Sleep(m.servers.Commit.Draw(m.random))
+	if spell := m.servers.Spell; spell == 0 || time.Now().UnixNano()/int64(spell)%2 == 0 {
+		time.Sleep(m.servers.Commit.Draw(m.random))
+	} else {
+		time.Sleep(5 * ms)
+	}
 	m.inMemory.Apply(m.put)
 	m.put = 0
 	return nil
@@ -76,7 +80,9 @@ type servers struct {
 	// Commit is the time of any Commit. With CostInCommit, the commands take their time there, and not in Apply.
 	Commit       times
 	CostInCommit bool
-	RoundTrip    time.Duration
+	// Spell, unless it is 0, is how long Commit takes that time. Then it is quick for as long.
+	Spell     time.Duration
+	RoundTrip time.Duration
 	// Slower holds the percent by which commands take longer on each host.
 	Slower [3]int
 	// Groups is the number of groups that share the calls. With 0, each host has one member from replica.Open.

@@ -24,8 +24,6 @@ type Cost struct {
 	Batch int
 	// Measured counts the commands so far, up to manyCommands.
 	Measured int
-	// PauseIsStale is set if Commit has become so long that Pause must be measured again.
-	PauseIsStale bool
 }
 
 // likely is for decisions that do harm with an error in either direction.
@@ -45,7 +43,6 @@ type Meter struct {
 	// reads is the usual wait for read functions.
 	reads time.Duration
 
-	pauseIsStale                            atomic.Bool
 	mean, low, last, pause, batch, measured atomic.Int64
 	recent                                  atomic.Int64 // less unknownCost
 }
@@ -53,13 +50,12 @@ type Meter struct {
 // Note takes a batch that has ended.
 func (m *Meter) Note(b Batch) {
 	m.commits.note(b)
-	m.pauseIsStale.Store(m.commits.needProbe())
 	m.reads += (b.Reads - m.reads) / 4
-	m.pause.Store(int64(m.reads + m.commits.fixed))
+	m.pause.Store(int64(m.reads + m.commits.fixed()))
 	if b.Commands == 0 {
 		return
 	}
-	m.work.add(b.Apply+max(0, b.Commit-m.commits.fixed), b.Commands)
+	m.work.add(b.Apply+max(0, b.Commit-m.commits.fixed()), b.Commands)
 	m.mean.Store(int64(m.work.mean()))
 	m.low.Store(int64(m.work.low()))
 
@@ -77,6 +73,5 @@ func (m *Meter) Cost() Cost {
 		Mean: time.Duration(m.mean.Load()), Low: time.Duration(m.low.Load()),
 		Recent: unknownCost + time.Duration(m.recent.Load()), Last: time.Duration(m.last.Load()),
 		Pause: time.Duration(m.pause.Load()), Batch: int(m.batch.Load()), Measured: int(m.measured.Load()),
-		PauseIsStale: m.pauseIsStale.Load(),
 	}
 }

@@ -53,32 +53,3 @@ func TestBatchEndsBeforeADeadline(t *testing.T) {
 		assert.Equal(t, test.want, got, name)
 	}
 }
-
-// The batches of a disk that has become slow look like those of commands that do their work in Commit.
-func TestBatchOfOneTellsASlowDiskFromDearCommands(t *testing.T) {
-	for name, test := range map[string]struct {
-		fixed, each, pause time.Duration
-		// rare is the further cost of the command in every second batch of one.
-		rare    time.Duration
-		singles int
-	}{
-		"a slow disk":             {fixed: 300 * ms, pause: 300 * ms, singles: 2},
-		"dear commands":           {each: 3 * ms, singles: 10},
-		"some very dear commands": {each: 3 * ms, rare: 500 * ms, singles: 10},
-		"too quick to hold any":   {fixed: 100 * ms},
-	} {
-		var m Meter
-		singles := 0
-		for range 40 {
-			n := m.Cost().BatchSize(100, func(int) time.Duration { return 0 })
-			b := Batch{Commands: n, Commit: test.fixed + times(n, test.each)}
-			if n == 1 {
-				singles++
-				b.Commit += times(singles%2, test.rare)
-			}
-			m.Note(b)
-		}
-		assert.Equal(t, test.pause, m.Cost().Pause, name)
-		assert.Equal(t, test.singles, singles, name)
-	}
-}

@@ -54,7 +54,7 @@ func TestSubmitServesThoseWhoStay(t *testing.T) {
 }
 
 // The import's commands work in Commit, and a few are dear. So its batches look like those of a slow disk.
-// TestSlowCommitsFailNoTransactions in package raftsql has that twin.
+// TestSpellsOfSlowCommitsFailFewCalls has that twin.
 func TestUsersJoinAnImportThatWorksInCommit(t *testing.T) {
 	tier.LongWithRace(t)
 	const s = time.Second
@@ -66,5 +66,32 @@ func TestUsersJoinAnImportThatWorksInCommit(t *testing.T) {
 			got := workload.With(t, scene{site, []callers{users, job}}.run)
 			assert.GreaterOrEqual(t, got.Served(), 95.0, "commands of %v, seed %d: %v", mean, seed, got)
 		}
+	}
+}
+
+// In ten minutes, some batches of a few commands take equally long by chance.
+func TestUsersAreServedThroughoutALongImport(t *testing.T) {
+	tier.LongWithRace(t)
+	const s = time.Second
+	site := servers{Commit: times{Mean: ms}, CostInCommit: true}
+	for _, seed := range tier.Seeds(tier.Size(1, 16)) {
+		job := load{Seed: seed, Cost: times{Mean: 80 * ms, Spread: true}, Callers: 100, Rate: 100000, Deadline: workload.NoDeadline, Lasts: 600 * s}
+		users := load{Cost: times{Mean: ms / 10}, Rate: 1, Burst: 1, Deadline: 4 * s, Skip: 10 * s, Lasts: job.Lasts}
+		got := workload.With(t, site.run(users, job))
+		assert.GreaterOrEqual(t, got.Served(), 99.0, "seed %d: %v", seed, got)
+	}
+}
+
+// The calls need a twentieth of the machine's time, and never come alone. Each can be answered within two commits,
+// but a few may be late until some batches have shown that the disk is slow.
+func TestSpellsOfSlowCommitsFailFewCalls(t *testing.T) {
+	tier.LongWithRace(t)
+	const s = time.Second
+	for _, c := range []struct{ commit, spell, deadline time.Duration }{
+		{400 * ms, 3 * s, s}, {400 * ms, 10 * s, s}, {800 * ms, 10 * s, 2 * s}, {800 * ms, 30 * s, 10 * s},
+	} {
+		site := servers{Commit: times{Mean: c.commit}, Spell: c.spell, CostInCommit: true}
+		got := workload.With(t, site.run(load{Cost: times{Mean: ms}, Rate: 50, Burst: 10, Deadline: c.deadline, Lasts: 4 * c.spell}))
+		assert.GreaterOrEqual(t, got.Served(), 97.0, "%+v: %v", c, got)
 	}
 }
