@@ -16,6 +16,8 @@ var (
 	// later. Batches without entries may still fit, so that groups can be compacted. The error also
 	// matches ErrFull if the log cannot create or open its next file; its text then names the cause.
 	ErrFull = errors.New("raftlog: the disk is full")
+	// ErrMissing: a restart would not find the log: see Log.CheckFiles. The error also matches ErrFull.
+	ErrMissing = errors.New("raftlog: a file of the open log was deleted, moved or replaced")
 	// ErrOrder: batches were passed to Log.Write out of order. Nothing was written, for one of these reasons:
 	//   - a batch was already written;
 	//   - a batch has records of a group whose earlier batch is not written yet;

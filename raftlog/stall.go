@@ -8,7 +8,7 @@ import (
 	"github.com/raft/raft/internal/oserr"
 )
 
-// A lack of room or of descriptors, or a file that another program has open, does not stop the log.
+// A lack of room or of descriptors, or a file that another program has open or has deleted, does not stop the log.
 // It refuses writes with ErrFull until the cause has passed. A failed sync is never such a case.
 //
 // No acknowledged write is lost if one of these steps fails:
@@ -52,7 +52,7 @@ func (e passingError) Unwrap() error { return e.error }
 // passing marks the error of an open, a write or a rename if its cause may pass. Never give it the
 // error of a sync.
 func passing(err error) error {
-	if oserr.NoRoom(err) || oserr.NoDescriptors(err) || oserr.InUse(err) {
+	if oserr.NoRoom(err) || oserr.NoDescriptors(err) || oserr.InUse(err) || isAbsent(err) {
 		return passingError{err}
 	}
 	return err
@@ -68,7 +68,7 @@ func passingWrite(err error) error {
 
 // passingDirSync marks the error of FS.SyncDir if the directory could not even be opened.
 func passingDirSync(err error) error {
-	if oserr.NoDescriptors(err) {
+	if oserr.NoDescriptors(err) || isAbsent(err) {
 		return passingError{err}
 	}
 	return err
@@ -171,6 +171,9 @@ func (l *Log) checkRoom() error {
 // removeLeftovers tries again to delete the files that the log could not delete or reuse. No sync is
 // needed: if a crash brings one back, Open takes it as a spare file.
 func (l *Log) removeLeftovers() {
+	if len(l.spares.leftovers) == 0 || l.CheckFiles() != nil {
+		return
+	}
 	l.spares.leftovers = slices.DeleteFunc(l.spares.leftovers, func(name string) bool {
 		err := l.opts.FS.Remove(name)
 		gone := err == nil || errors.Is(err, fs.ErrNotExist)

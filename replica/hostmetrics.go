@@ -30,6 +30,8 @@ type HostMetrics struct {
 	// Split is the number of running groups that have detected a split brain: a member was recovered into a new
 	// cluster, but the old cluster is still running. See Status.Split.
 	Split int
+	// FilesMissing is the number of running groups with Status.FilesMissing.
+	FilesMissing int
 	// Unready is the number of running groups whose member on this host is not ready (see Status.Unready). Troubled
 	// is the number whose member on this host has a health problem (see MemberStatus.Trouble). Spare is how many
 	// more voter failures the weakest group can tolerate (see Status.Spare), or 0 if this host has joined no group.
@@ -135,6 +137,7 @@ func (m *HostMetrics) addGroups(running []host.GroupSummary, up map[uint64]bool)
 		m.Diverged += oneIf(g.Diverged)
 		m.Differing += oneIf(g.Differs)
 		m.Split += oneIf(g.Split)
+		m.FilesMissing += oneIf(g.FilesMissing)
 		m.Resting += oneIf(g.Resting)
 		m.Backlog += g.Unapplied
 		m.SnapshotSize += g.SnapshotSize

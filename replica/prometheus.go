@@ -66,6 +66,7 @@ func (m HostMetrics) WritePrometheus(w io.Writer) error {
 	p.Gauge("groups_differing", "Groups on this host whose members have snapshots with different bytes. Their states may be equal.", m.Differing)
 	p.Gauge("groups_unready", "Groups whose member on this host is not ready.", m.Unready)
 	p.Gauge("troubled", troubledHelp, oneIf(m.Troubled > 0))
+	p.Gauge("files_missing", missingHelp, oneIf(m.FilesMissing > 0))
 	p.Gauge("voters_spare", spareHelp, m.Spare)
 	p.Gauge("split", splitHelp, oneIf(m.Split > 0))
 	for _, peer := range m.Peers() {
@@ -76,6 +77,7 @@ func (m HostMetrics) WritePrometheus(w io.Writer) error {
 
 const (
 	splitHelp    = "1 on split brain: a member was recovered into a new cluster, but its old cluster is still running."
+	missingHelp  = "1 if files that this member needs for a restart were deleted, moved or replaced."
 	troubledHelp = "1 if this member is too unhealthy to count towards a majority or to be the leader. " +
 		"On a multi-group host, 1 if that is true in any group."
 	spareHelp = "How many more voter failures the cluster can tolerate; at most 0 without a leader, and negative without a working majority. " +
@@ -152,6 +154,7 @@ func (p *page) addStatus(s *Status) {
 	p.Gauge("voters_spare", spareHelp, s.Spare)
 	p.Gauge("ready", "1 if this member is ready.", oneIf(s.Unready == "" && len(s.Members) > 0))
 	p.Gauge("troubled", troubledHelp, oneIf(troubled))
+	p.Gauge("files_missing", missingHelp, oneIf(s.FilesMissing))
 	p.Gauge("diverged", "1 if the states of the members differ.", oneIf(diverged))
 	p.Gauge("differs", "1 if the snapshots of the members have different bytes. Their states may be equal.", oneIf(differs))
 }

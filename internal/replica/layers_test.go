@@ -88,7 +88,7 @@ var pure = map[string][]string{
 	"sync":         {"Pool"},
 	"time":         {"Duration", "Millisecond", "Second"},
 
-	module + "/raftlog": {"Batch", "ErrDamaged", "ErrFull", "Group"},
+	module + "/raftlog": {"Batch", "ErrDamaged", "ErrFull", "ErrMissing", "Group"},
 }
 
 func TestEngineUsesNoClockFileSocketOrGoroutine(t *testing.T) {

@@ -30,6 +30,7 @@ var fixedNames = []string{
 	"docs/operate/backups.md#repair-a-diverged-member",
 	"docs/operate/deploy.md",
 	"docs/operate/disasters.md#a-member-has-lost-data",
+	"docs/operate/disasters.md#files-were-deleted-under-a-running-member",
 	"docs/operate/disasters.md#two-clusters",
 	"docs/operate/health.md",
 	"docs/operate/members.md",

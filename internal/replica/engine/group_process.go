@@ -140,6 +140,7 @@ func (g *Group) followUp() error {
 	g.saveWanted()
 	g.counts.Sent += g.snapshots.offerStates(&g.node)
 	g.saveAsked()
+	g.saveMissing()
 
 	g.publishFirstVersion()
 	g.publishReplayEnd()

@@ -55,6 +55,9 @@ func obstructed(format string, args ...any) error {
 
 // explainFull returns the warning of a member whose log cannot grow.
 func (e *Engine) explainFull() string {
+	if IsMissing(e.full) {
+		return e.full.Error()
+	}
 	if e.own.Obstructed { // the error has its own remedy
 		return fmt.Sprintf("%v; this member refuses commands until its log can grow again", e.full)
 	}
@@ -65,7 +68,7 @@ func (e *Engine) explainFull() string {
 // freeLog deletes older snapshots and entries. It also begins a new snapshot, so that more of the
 // log can be deleted.
 func (g *Group) freeLog() {
-	if g.in(modeEnrolling) {
+	if g.in(modeEnrolling) || IsMissing(g.engine.full) {
 		return
 	}
 	g.compact()
@@ -85,7 +88,7 @@ func (g *Group) refuseCommands() error {
 	if g.leader.isSelf && g.majorityFull() {
 		return g.fullDisks()
 	}
-	return nil
+	return g.snapshots.staysMissing()
 }
 
 // fullDisks returns an error that names the members whose logs cannot grow.

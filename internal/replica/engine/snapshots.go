@@ -53,6 +53,7 @@ type snapshots struct {
 	// persistent is set if the state machine keeps its state on disk. Snapshots then omit the state.
 	persistent bool
 	wanted     bool // a lagging member needs a snapshot that does hold the state
+	missing    bool // the file of the newest snapshot was deleted (snapshots_missing.go)
 	// These count the failures in a row to receive and to save a snapshot, for logAttempt.
 	failedFetches, failedSaves uint32
 	failure                    failure
@@ -73,7 +74,7 @@ type snapshots struct {
 }
 
 func (s *snapshots) busy() bool {
-	return s.fetching != nil || s.asked != nil || len(s.sending) > 0 || s.hasWhole()
+	return s.fetching != nil || s.asked != nil || len(s.sending) > 0 || s.hasWhole() || s.missing
 }
 
 func (s *snapshots) newest() *SnapshotInfo {
@@ -244,6 +245,7 @@ func (g *Group) keepRestored(info *SnapshotInfo) {
 	s.logged = 0
 	s.stateAt = 0
 	s.staggered = false
+	s.missing = false
 	s.kept = append(s.kept, info)
 	s.restoring = append(s.restoring, info)
 	g.retention.saved(info)
@@ -285,11 +287,12 @@ func (e *Engine) Saved(g *Group, info *SnapshotInfo, err error) {
 	switch last := g.snapshots.newest(); {
 	case last != nil && last.Index > info.Index:
 		return // a newer snapshot was received in the meantime
-	case last != nil && last.Index == info.Index: // the older file at this index was stateless: replace it
+	case last != nil && last.Index == info.Index: // the older file at this index was stateless or missing: replace it
 		g.snapshots.kept[len(g.snapshots.kept)-1] = info
 	default:
 		g.snapshots.kept = append(g.snapshots.kept, info)
 	}
+	g.snapshots.missing = false
 	g.retention.saved(info)
 	g.compact()
 }

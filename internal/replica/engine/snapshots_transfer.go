@@ -164,6 +164,7 @@ func (s *snapshots) keepInstalled(n *node, info *SnapshotInfo) {
 	s.logged = 0
 	s.received = nil
 	s.stateAt = 0
+	s.missing = false
 	s.kept = []*SnapshotInfo{info}
 	s.restoring = append(s.restoring, info)
 	s.dropSnapshots(n)

@@ -123,4 +123,5 @@ func (g *Group) takeTurn() {
 	}
 	g.saveWanted()
 	g.saveAsked()
+	g.saveMissing()
 }

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 
 	"github.com/raft/raft/internal/loghooks"
+	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
@@ -41,8 +43,9 @@ type Kernel struct {
 
 	measured raftlog.Stats // at the last update of the load; only MeasureLoad uses it
 	full     bool          // the engines know that the log is full; only CheckRoom uses it
-	// obstructed is engine.IsObstruction of the cause that they know.
-	obstructed bool
+	// These are engine.IsObstruction and engine.IsMissing of the cause that they know.
+	obstructed, missing bool
+	identityMissing     atomic.Pointer[oserr.Obstruction] // see checkIdentity
 	// maybeFull and noted receive a signal when CheckRoom and SaveNotes have work.
 	maybeFull, noted chan struct{}
 }
@@ -99,7 +102,7 @@ type LogWriter interface {
 type KernelOptions struct {
 	// Many is true for replica.NewHost, and false for replica.Open.
 	Many bool
-	// Log needs an FS, which holds the other files, too. The Kernel sets Logger and OnDamage.
+	// Log needs an FS, which holds the other files, too. The Kernel sets Logger, OnDamage and OnMissing.
 	Log raftlog.Options
 	// An empty directory gets DirID. With Config.Address, its member gets DrawnID.
 	DirID   string
@@ -121,6 +124,7 @@ func OpenKernel(cfg Config, o KernelOptions) (_ *Kernel, err error) {
 	k.fetchPool.places = cmp.Or(o.MostFetching, mostFetching)
 	o.Log.Logger = cfg.Logger
 	o.Log.OnDamage = func(g *raftlog.Group) { k.worker(g.ID()).Event(func(e *engine.Engine) { e.Damaged(g) }) }
+	o.Log.OnMissing = func() { notify.Send(k.maybeFull) }
 	// Open the log first: its file lock also keeps other processes away from the identity file.
 	k.log, err = raftlog.Open(filepath.Join(cfg.Dir, "log"), o.Log)
 	if err != nil && o.Many {

@@ -18,10 +18,13 @@ func (k *Kernel) CheckRoom(pauses int) (full bool) {
 	if pauses > 0 && pauses%roomTries == 0 && k.log.Full() != nil {
 		_ = k.log.MakeRoom() // no need to check the error: Full returns it, too
 	}
-	why := k.log.Full()
-	obstructed := engine.IsObstruction(why)
+	why := k.whyFull()
+	obstructed, missing := engine.IsObstruction(why), engine.IsMissing(why)
 	switch {
-	case why != nil && (!k.full || obstructed != k.obstructed):
+	case missing && !k.missing:
+		k.logger.Error("commands are refused, because files of this member are missing", "err", why)
+		k.event(func(e *engine.Engine) { e.SetFull(why) })
+	case why != nil && (!k.full || obstructed != k.obstructed || missing != k.missing):
 		text := "commands are refused until disk space is available for the Raft log"
 		if obstructed {
 			text = "commands are refused until the Raft log can grow again"
@@ -38,8 +41,8 @@ func (k *Kernel) CheckRoom(pauses int) (full bool) {
 		k.event(func(e *engine.Engine) { e.SetFull(nil) })
 	}
 	k.full = why != nil
-	k.obstructed = obstructed
-	if !k.full {
+	k.obstructed, k.missing = obstructed, missing
+	if !k.full || missing {
 		k.writeAgain()
 	}
 	return k.full

@@ -46,8 +46,13 @@ groups:
         expr: max by (job) (replica_split) > 0
         labels: {severity: page}
         annotations: {summary: "Split brain in {{ $labels.job }}: a member was recovered into a new cluster, but the old cluster is still running. Stop one of the two, and keep its data directories"}
+      - alert: ReplicaFilesMissing
+        expr: replica_files_missing == 1
+        for: 30s
+        labels: {severity: page}
+        annotations: {summary: "Data files of {{ $labels.instance }} were deleted, so a restart would lose its data: do not stop it, and take a backup now"}
       - alert: ReplicaDiskFull
-        expr: replica_log_full == 1
+        expr: replica_log_full == 1 unless replica_files_missing == 1
         for: 30s
         labels: {severity: page}
         annotations: {summary: "The Raft log of {{ $labels.instance }} cannot grow, so the member rejects commands. Its disk may be full: see its status"}

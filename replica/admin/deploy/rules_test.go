@@ -50,6 +50,7 @@ var ofReplica = []incident{
 	{"Diverged", series{"diverged": turns(0, 1)}},
 	{"GroupsDiverged", series{"groups_diverged": turns(0, 1)}},
 	{"TwoClusters", series{"split": turns(0, 1)}},
+	{"FilesMissing", series{"up": stays(1), "files_missing": turns(0, 1), "log_full": turns(0, 1)}},
 	{"DiskFull", series{"up": stays(1), "log_full": turns(0, 1)}},
 	{"DiskTooSmall", series{"raftsql_disk_missing_bytes": turns(0, 1e6)}},
 	{"ArchiveBehind", series{"up": stays(1), "raftsql_archive_age_seconds": grows(60)}},

@@ -1,0 +1,120 @@
+package raftlog
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/oserr"
+)
+
+// Most systems let others delete, move or replace a file that is open. Writes and syncs of that file still succeed, but
+// no restart finds them.
+//
+// While files are missing, the log changes no name: its path may now lead to another directory, such as a copy. And
+// if its own directory was only moved, the log must be whole when that comes back.
+
+// presence holds the result of the last check.
+type presence struct {
+	checking notify.Mutex
+	missing  atomic.Pointer[error]
+}
+
+// CheckFiles checks that a restart would still find the log. If its files or its directory were deleted, moved or
+// replaced, the error matches [ErrMissing] and [ErrFull]. [Log.Full] then returns that error too, until a check finds the
+// files again. If the directory cannot be read, CheckFiles repeats its last result.
+//
+// The log checks by itself only before it begins or deletes a file. So call CheckFiles every few seconds. It lists the
+// directory, and does not wait for writes. With another Options.FS than [OS], it compares only the names of the files.
+func (l *Log) CheckFiles() error {
+	l.presence.checking.Lock()
+	defer l.presence.checking.Unlock()
+	switch f, known := l.findMissing(); {
+	case !known:
+	case f == nil:
+		l.presence.missing.Store(nil)
+	case l.missing() == nil:
+		var err error = &oserr.Obstruction{Text: fmt.Sprintf("%v: %s", ErrMissing, f.name), Matches: []error{ErrMissing, ErrFull}}
+		l.presence.missing.Store(&err)
+		if l.opts.OnMissing != nil {
+			l.opts.OnMissing()
+		} else {
+			l.opts.Logger.Error("A restart would not find the Raft log", "error", err,
+				"remedy", "take a backup of the state before you stop the process; if the files were only moved, move them back")
+		}
+	}
+	return l.missing()
+}
+
+// missing returns the last result of CheckFiles.
+func (l *Log) missing() error {
+	if err := l.presence.missing.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// findMissing returns a file that a restart needs, but would not find.
+func (l *Log) findMissing() (_ *file, known bool) {
+	// A file has its name before it is in the list, and is released before it loses that name.
+	l.files.mu.RLock()
+	files := slices.Clone(l.files.list)
+	l.files.mu.RUnlock()
+	names, err := l.opts.FS.List(l.dir)
+	if err != nil && !isAbsent(err) {
+		return nil, false
+	}
+	slices.Sort(names)
+	for i, f := range files {
+		_, found := slices.BinarySearch(names, filepath.Base(f.name))
+		if open, real := f.file.(osFile); found && real && i == len(files)-1 {
+			if found, err = open.isAt(f.name, f.firstSize); err != nil && !isAbsent(err) {
+				return nil, false
+			}
+		}
+		if !found && !f.released.Load() {
+			return f, true
+		}
+	}
+	return nil, true
+}
+
+func isAbsent(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+}
+
+// isAt reports whether a path leads to this file, and the file was not cut below a size.
+func (f osFile) isAt(path string, size int64) (bool, error) {
+	own, err := f.Stat()
+	if err != nil {
+		return false, err
+	}
+	named, err := os.Stat(path)
+	return err == nil && os.SameFile(own, named) && own.Size() >= size, err
+}
+
+// mayRetire reports whether there are files that a restart does not need, and the log may delete them.
+func (l *Log) mayRetire() bool {
+	unneeded := l.files.list[:max(l.files.needed, l.files.list[0].number)-l.files.list[0].number]
+	for _, f := range unneeded {
+		f.released.Store(true)
+	}
+	return len(unneeded) > 0 && l.missing() == nil && l.CheckFiles() == nil
+}
+
+// growWhileMissing makes room for a frame in the current file, if Options.OnMissing permits that.
+func (l *Log) growWhileMissing(frame int64, missing error) error {
+	switch f := l.files.current(); {
+	case l.opts.OnMissing == nil, l.stall.named != nil, f.end+frame > maxPayload:
+		return missing
+	case f.end+frame > f.size:
+		return l.extend(f, f.end+frame)
+	}
+	return nil
+}

@@ -1,0 +1,155 @@
+package raftlog_test
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/raftlog"
+	"github.com/raft/raft/raftlog/memfs"
+	"github.com/raft/raft/raftpb"
+)
+
+// appender writes entries of 8 KiB to a log with small files, and keeps the last ten.
+type appender struct {
+	*raftlog.Log
+	last uint64
+}
+
+func newAppender(t *testing.T, dir string, opts raftlog.Options) *appender {
+	opts.FileSize, opts.Synchronous, opts.Logger = 64<<10, true, slog.New(slog.DiscardHandler)
+	l, err := raftlog.Open(dir, opts)
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, l.Close()) })
+	last, err := l.Group(1).LastIndex()
+	require.NoError(t, err)
+	return &appender{l, last}
+}
+
+func (a *appender) append(n int) error {
+	for range n {
+		var b raftlog.Batch
+		err := b.Save(a.Group(1), nil, []*raftpb.Entry{{Index: a.last + 1, Term: 1, Data: make([]byte, 8<<10)}}, nil)
+		if err == nil && a.last > 10 {
+			err = b.Compact(a.Group(1), a.last-10)
+		}
+		if err == nil {
+			err = a.Write(&b)
+		}
+		if err != nil {
+			return err
+		}
+		a.last++
+	}
+	return nil
+}
+
+// removeFiles deletes the files that end in a suffix. It returns their number.
+func removeFiles(t *testing.T, fs raftlog.FS, suffix string) (n int) {
+	names, err := fs.List("log")
+	require.NoError(t, err)
+	for _, name := range names {
+		if strings.HasSuffix(name, suffix) {
+			require.NoError(t, fs.Remove(filepath.Join("log", name)))
+			n++
+		}
+	}
+	return n
+}
+
+func TestMissingFilesRefuseTheNextFile(t *testing.T) {
+	for written := range 40 { // each place in a file, also of one that is reused
+		fs := memfs.New()
+		a := newAppender(t, "log", raftlog.Options{FS: fs})
+		require.NoError(t, a.append(written))
+		removeFiles(t, fs, ".log")
+		err := a.append(8)
+		require.ErrorIs(t, err, raftlog.ErrMissing)
+		require.ErrorIs(t, err, raftlog.ErrFull)
+		require.ErrorIs(t, a.Full(), raftlog.ErrMissing)
+		require.ErrorIs(t, a.MakeRoom(), raftlog.ErrMissing)
+		require.NoError(t, a.Err())
+	}
+}
+
+// The files may go between a check and the step that relies on it.
+func TestMissingFilesNeverStopTheLog(t *testing.T) {
+	for at := 1; at < 40; at++ {
+		fs, opened := &slowOpens{FS: memfs.New(), before: func(string) error { return nil }}, 0
+		a := newAppender(t, "log", raftlog.Options{FS: fs, OnMissing: func() {}})
+		fs.before = func(string) error {
+			if opened++; opened == at {
+				removeFiles(t, fs.FS, "")
+			}
+			return nil
+		}
+		if err := a.append(200); err != nil {
+			require.ErrorIs(t, err, raftlog.ErrFull)
+		}
+		require.ErrorIs(t, a.CheckFiles(), raftlog.ErrMissing)
+		require.NoError(t, a.Err())
+	}
+}
+
+func TestMovedLogIsWholeWhenItComesBack(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows moves no directory with open files")
+	}
+	dir, calls := filepath.Join(t.TempDir(), "log"), 0
+	a := newAppender(t, dir, raftlog.Options{OnMissing: func() { calls++ }})
+	require.NoError(t, a.append(30))
+	require.NoError(t, os.Rename(dir, dir+".old"))
+	require.NoError(t, os.CopyFS(dir, os.DirFS(dir+".old")))
+	require.NoError(t, a.append(30))
+	require.NoError(t, a.Shrink())
+	require.ErrorIs(t, a.Full(), raftlog.ErrMissing)
+	require.Equal(t, 1, calls)
+
+	require.NoError(t, os.Rename(dir, dir+".copy"))
+	require.EqualValues(t, 30, newAppender(t, dir+".copy", raftlog.Options{}).last, "the copy is unharmed")
+	require.NoError(t, os.CopyFS(dir+".killed", os.DirFS(dir+".old")))
+	require.EqualValues(t, 60, newAppender(t, dir+".killed", raftlog.Options{}).last)
+
+	require.NoError(t, os.Rename(dir+".old", dir))
+	require.NoError(t, a.MakeRoom())
+	require.NoError(t, a.append(30))
+	require.NoError(t, a.Close())
+	require.EqualValues(t, 90, newAppender(t, dir, raftlog.Options{}).last)
+}
+
+func TestMissingSparesAndFailedChecksDoNoHarm(t *testing.T) {
+	fs := memfs.New()
+	var fault error
+	fs.OpenFault = func(string) error { return fault }
+	a := newAppender(t, "log", raftlog.Options{FS: fs})
+	require.NoError(t, a.append(1))
+	require.NotZero(t, removeFiles(t, fs, ".spare"))
+	require.NoError(t, a.append(40))
+	fault = syscall.EIO
+	require.NoError(t, a.CheckFiles())
+	fault = nil
+	removeFiles(t, fs, ".log")
+	require.ErrorIs(t, a.CheckFiles(), raftlog.ErrMissing)
+	fault = syscall.EIO
+	require.ErrorIs(t, a.CheckFiles(), raftlog.ErrMissing)
+	fault = nil
+}
+
+// A check may meet the log while that retires a file.
+func TestCheckFilesBesideWrites(t *testing.T) {
+	a := newAppender(t, "log", raftlog.Options{FS: memfs.New()})
+	done := make(chan error, 1)
+	go func() { done <- a.append(2000) }()
+	var missing error
+	for len(done) == 0 && missing == nil {
+		missing = a.CheckFiles()
+	}
+	require.NoError(t, <-done)
+	require.NoError(t, missing)
+}
