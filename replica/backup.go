@@ -11,7 +11,7 @@ import (
 )
 
 // Backup writes a checksummed copy of the state to w, while the member keeps applying commands. The backup includes
-// every command that any member acknowledged before the call. After an error, discard the output; Restore would
+// every command that any member acknowledged before the call. That of a diverged member is marked: see [AllowDiverged]. After an error, discard the output; Restore would
 // reject it. Backup fails if a restore, or a snapshot from the leader, replaces the state while it runs. A blocked
 // call of w.Write is never interrupted, not even if ctx is cancelled.
 //
@@ -94,12 +94,16 @@ func (m *Member[M, C, R]) Snapshot(ctx context.Context) error { return m.member.
 
 // Verify compares the states of all members at one index, while they keep applying commands. If they differ, the
 // error matches [ErrDiverged] and names the members. Each member also logs that, and shows it in its Status and
-// Metrics. A member that differs from most others neither leads nor sends snapshots as long as another member can
-// do so.
+// Metrics.
 //
-// If the state machine does not implement [Digester], Verify compares the bytes of snapshots, which may differ for
-// equal states. With a Digester, a mismatch proves that the states have diverged, and the diverged member reports
-// that it is not ready (see Status.Unready).
+// With a [Digester], a member that differs from an agreeing majority of the voters has diverged. It fails all reads and
+// commands with ErrDiverged, is not ready, hands over its leadership, and sends no snapshots. It still votes and applies
+// commands, and its backups are marked. If all voters have answered and no majority agrees, all of them do so. That
+// survives restarts, and ends when a later comparison agrees, or a backup is restored: see
+// https://github.com/raft/raft/blob/main/docs/operate/backups.md#repair-a-diverged-member.
+//
+// Without a Digester, Verify compares the bytes of snapshots, which may differ for equal states. A member that differs
+// then goes on serving, but neither leads nor sends snapshots as long as another member can do so.
 //
 // Verify also fails if a member cannot read its state, if only some members have a Digester, or if there is nothing
 // to compare. It skips a member that is down, or takes far longer than the fastest. See also Config.VerifyEvery.

@@ -19,7 +19,7 @@ package replica_test
 //	programs that look alike: see settled-cases.md           twins
 //	connections and TLS                                      connections listener unreachable checksums tls
 //	full, corrupt or outdated disks                          room shortage damage unreadable older lost missing
-//	comparing and repairing states                           verify mend
+//	comparing and repairing states                           verify diverged mend
 //	backups, restores and recoveries                         backup restore recover stored
 //	metrics, and why a call has failed                       metrics explain stuck
 //	stored formats, releases, application versions           formats released upgrade version

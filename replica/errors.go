@@ -31,8 +31,9 @@ var (
 	// ErrDeposed: the call used a context from [Member.Leading], which is valid for only one period of leadership.
 	// The member has since lost leadership, or a backup was restored.
 	ErrDeposed = engine.ErrDeposed
-	// ErrDiverged: Member.Verify found that the members' states differ. If the state machine does not implement
-	// [Digester], only their snapshot bytes are known to differ. The message names the members.
+	// ErrDiverged: the members' states differ (see [Member.Verify]). A member that has diverged fails all reads and
+	// commands with it: use another member. Add returns it for a new member whose state differs, and Restore for a
+	// backup of a diverged member.
 	ErrDiverged = engine.ErrDiverged
 	// ErrLastCopy: [Member.Remove] or [Host.Remove] has refused to give up what may be the last intact copy of the
 	// state. [Force] overrides that.

@@ -7,7 +7,7 @@ import (
 )
 
 // Leading waits until this member is the leader and has applied all earlier commands, including those whose callers
-// got [ErrUnknownOutcome]. It fails if ctx is done or the member stops first.
+// got [ErrUnknownOutcome]. It fails if ctx is done or the member stops first. A diverged member counts as no leader.
 //
 // The returned context is derived from ctx. It is also cancelled, with the cause [ErrDeposed], when this member
 // loses leadership or a backup is restored. A command passed to this Member with that context, or with one derived

@@ -109,8 +109,9 @@ type Positioned interface {
 
 // Digester is implemented by a Machine that can write its state in a canonical form, so that members can compare
 // their states reliably. Snapshots are not reliable for this: map order, compression and database page layout can
-// give equal states different bytes. With a Digester, [Member.Verify] compares digests instead of snapshots.
-// Digests are also compared before a new member becomes a voter, unless it has started from a snapshot.
+// give equal states different bytes. With a Digester, [Member.Verify] compares digests instead of snapshots, and
+// a member that has diverged gives no answers. Digests are also compared daily (see Config.VerifyEvery), and before a
+// new member becomes a voter, unless it has started from a snapshot.
 type Digester interface {
 	// Digest is like Machine.Snapshot, but the returned function must write the same bytes for equal states, even
 	// across versions of the application. So leave a new field out while it is zero: see

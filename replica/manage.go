@@ -69,7 +69,8 @@ func changeOptions(options []ChangeOption) host.ChangeOptions {
 
 // Add adds a member. Its id must never have been used in this cluster, unless a [Host] is rejoining a group that it
 // has left. Start the new member before or after this call, with an empty directory and Config.Join. It first
-// receives the state. When its state machine has caught up, it becomes a voter, and Add returns.
+// receives the state. When its state machine has caught up, it becomes a voter, and Add returns. If a [Digester]
+// shows that its state differs, the error matches [ErrDiverged], and the member stays without a vote.
 //
 // If id is 0, Add asks the host at address for its id, and waits for a response. The address must be spelled
 // exactly as in that host's Config. The error matches [ErrNoEffect] if that host keeps reporting a different

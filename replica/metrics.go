@@ -49,7 +49,7 @@ type Metrics struct {
 	ChecksumErrors uint64
 	// UncomparedSince is when the members' states were last compared (see Member.Verify), as far as this member
 	// knows. It survives restarts. Before the first comparison, it is when the member first ran with
-	// Config.VerifyEvery set, or zero if it never has.
+	// regular comparisons (see Config.VerifyEvery), or zero if it never has.
 	UncomparedSince time.Time `json:",omitzero"`
 }
 

@@ -135,17 +135,19 @@ func (p *page) addStatus(s *Status) {
 	diverged := false
 	differs := false
 	troubled := false
+	refuses := false
 	for _, m := range s.Members {
 		// Only a leader hears from each member. The others know at least whether its host is up.
 		up := m.Silent == 0 && m.LastError == "" && (m.Active || !leads)
 		voters = voters + oneIf(m.Voter)
 		votersUp = votersUp + oneIf(m.Voter && up)
-		diverged = diverged || m.Diverged
+		diverged = diverged || m.Diverged || m.Disputed
 		differs = differs || m.Differs
 		if m.ID != s.ID {
 			p.addPeer(PeerMetrics{ID: m.ID, Up: up, Lag: s.Committed - min(s.Committed, m.Match), Unfit: m.Unfit}, leads)
 		} else {
 			troubled = m.Trouble != ""
+			refuses = m.Diverged
 		}
 	}
 	p.Gauge("split", splitHelp, oneIf(s.Split != ""))
@@ -156,6 +158,7 @@ func (p *page) addStatus(s *Status) {
 	p.Gauge("troubled", troubledHelp, oneIf(troubled))
 	p.Gauge("files_missing", missingHelp, oneIf(s.FilesMissing))
 	p.Gauge("diverged", "1 if the states of the members differ.", oneIf(diverged))
+	p.Gauge("diverged_self", "1 if this member refuses reads and commands, because its state has diverged.", oneIf(refuses))
 	p.Gauge("differs", "1 if the snapshots of the members have different bytes. Their states may be equal.", oneIf(differs))
 }
 

@@ -94,7 +94,9 @@ func (m *Member[M, C, R]) Do(ctx context.Context, command C) (result R, err erro
 	if err := m.member.Do(ctx, &p.call); err != nil {
 		return result, err // keep p out of the pool: the engine may still use it
 	}
-	result, err = p.result, p.call.Err
+	if err = p.call.Err; err == nil { // a diverged member has a result, but withholds it
+		result = p.result
+	}
 	m.recycle(p)
 	return result, err
 }
@@ -121,6 +123,8 @@ func (m *Member[M, C, R]) recycle(p *pending[R]) {
 // Read performs a linearizable read: it calls f with the state machine after it has applied every command that any
 // member acknowledged before the call. During an election, Read waits until there is a leader or ctx is done. It
 // fails with [ErrFull] if a full disk prevents this member from catching up for 2 seconds.
+//
+// Like all reads and commands, it fails with [ErrDiverged] on a member whose state is known to be wrong.
 //
 // f must not change the state machine, must not keep references to its data, and must not call methods of this
 // member other than Seen and Version. No command is applied while f runs.

@@ -36,5 +36,9 @@ func (s *Stored) Replay(applied, committed uint64, restore func(io.Reader) error
 	return s.stored.Replay(host.Replay{Applied: applied, Committed: committed, Restore: restore, Apply: apply})
 }
 
+// Diverged reports whether the member's state differed from that of others at its last comparison (see
+// [Member.Verify]). An export of that state may be wrong.
+func (s *Stored) Diverged() (bool, error) { return s.stored.Diverged() }
+
 // Reached returns the log index that the most recent call of Replay has reached so far, even if that call failed.
 func (s *Stored) Reached() uint64 { return s.stored.Reached() }

@@ -95,7 +95,7 @@ type Committed[C any] struct {
 // loop may call any method of the member.
 //
 // The sequence always ends with an error: that of ctx, the reason why this member has stopped, or one that matches
-// [ErrGap]. After ErrGap, copy the state in a [Member.Read] callback, and call [Member.Seen] in the same callback
+// [ErrDiverged] or [ErrGap]. After ErrGap, copy the state in a [Member.Read] callback, and call [Member.Seen] in the same callback
 // to get the token to resume from.
 func (m *Member[M, C, R]) Commands(ctx context.Context, after Token) iter.Seq2[Committed[C], error] {
 	return func(yield func(Committed[C], error) bool) {

@@ -366,7 +366,7 @@ func verify(ctx context.Context, m replica.AnyMember, _ Change) (string, error) 
 	done := "The states of the members are equal."
 	for _, member := range s.Members {
 		switch judged, _ := own.byID(uint64(member.ID)); {
-		case member.State == StateDiverged && !judged.Diverged:
+		case member.State == StateDiverged && !judged.Diverged && !judged.Disputed:
 			// Another member has not finished this comparison yet, or this one has missed the last.
 			done += fmt.Sprintf(" Member %s may have been left out of the comparison, or the result has not reached all members yet: "+
 				"check the status.", member.Address)

@@ -25,7 +25,8 @@
 //	POST snapshot            Result
 //	POST verify              Result
 //	GET  backup              the backup
-//	POST restore    backup   Result. With the parameter bare=true, the body may be a raw snapshot
+//	POST restore    backup   Result. With the parameter bare=true, the body may be a raw snapshot;
+//	                         with diverged=true, a backup of a diverged member
 //	POST shell      SQL      the result of Options.Shell, within 30 seconds by default. Parameter: write=true
 //
 // For example:

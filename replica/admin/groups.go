@@ -124,7 +124,7 @@ func findingsOf(s *replica.Status) (f findings) {
 		if up && m.Trouble != "" {
 			f.troubled.add(m.Address, ": "+withRemedy(m.Trouble))
 		}
-		if m.Diverged {
+		if m.Diverged || m.Disputed {
 			f.different = append(f.different, m.Address)
 		} else if m.Differs {
 			f.otherBytes = append(f.otherBytes, m.Address)

@@ -99,9 +99,9 @@ type State string
 // The values of State.
 const (
 	StateUp       State = "up"
-	StateLagging  State = "lagging" // more than 10,000 entries behind the leader
-	StateWaiting  State = "waiting" // a new member that has not joined the cluster yet
-	StateDiverged State = "diverged"
+	StateLagging  State = "lagging"  // more than 10,000 entries behind the leader
+	StateWaiting  State = "waiting"  // a new member that has not joined the cluster yet
+	StateDiverged State = "diverged" // see replica.MemberStatus.Diverged and Disputed
 	StateSilent   State = "silent"
 	StateUnfit    State = "unfit"    // running, but too unhealthy to count towards a majority: see replica.MemberStatus.Unfit
 	StateImpaired State = "impaired" // counts towards a majority, but has a health problem: see replica.MemberStatus.Trouble
@@ -254,6 +254,6 @@ const (
 	CodeMethod      Code = "method"      // 405: the route requires a different HTTP method
 	CodeRefused     Code = "refused"     // 409: the cluster refuses the call
 	CodeLastCopy    Code = "last-copy"   // 409: the member may have the last intact state
-	CodeDiverged    Code = "diverged"    // 409: verify has found different states, or snapshots
+	CodeDiverged    Code = "diverged"    // 409: the states or snapshots differ, or a backup is from a diverged member
 	CodeUnavailable Code = "unavailable" // 503: the request timed out, or the member has stopped; 504 if UnknownOutcome is set
 )

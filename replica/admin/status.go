@@ -119,11 +119,12 @@ func (v *view) describe() Status {
 	s.Advice = append(s.Advice, majority.Advice(v.remedies())...)
 	s.Advice = append(s.Advice, v.adviceAfterOlderCopy(&s)...)
 	aboutStates := len(s.Advice)
-	undecided := noStatePrevails(s.Members)
+	undecided := noStatePrevails(s.Members) || v.isDisputed()
 	if undecided {
 		s.Advice = append(s.Advice, "The members' states differ, and no majority agrees on one state, so replace no member yet. "+
 			"Check that replica.Digester gives equal states "+
-			"the same bytes. Then look for nondeterminism in the state machine's Apply, and restore a state that you trust. "+beforeFixingApply)
+			"the same bytes. Start any voter that is down, because it may decide. Otherwise look for nondeterminism in the state "+
+			"machine's Apply, and restore a state that you trust. "+beforeFixingApply)
 	}
 	var differing []string
 	for i, m := range s.Members {
@@ -255,6 +256,14 @@ func noStatePrevails(members []Member) bool {
 	return slices.ContainsFunc(members, isDivergedVoter) && !slices.ContainsFunc(members, isSoundVoter)
 }
 
+// isDisputed reports whether a difference between states waits for the voters that could decide it.
+func (v *view) isDisputed() bool {
+	return slices.ContainsFunc(v.members, func(m replica.MemberStatus) bool {
+		seen := v.observations(m.ID)
+		return seen.Disputed && !seen.Diverged
+	})
+}
+
 func sortedByAddress(r roster) roster {
 	return slices.SortedFunc(slices.Values(r), func(a, b replica.MemberStatus) int {
 		return cmp.Or(strings.Compare(a.Address, b.Address), cmp.Compare(a.ID, b.ID))
@@ -266,7 +275,7 @@ func (v *view) member(known replica.MemberStatus) Member {
 	m := Member{ID: ID(known.ID), Address: known.Address, Role: roleOf(known, v.leader), State: StateUp}
 	said := v.report(known.ID)
 	seen := v.observations(known.ID)
-	m.Differs = seen.Differs && !seen.Diverged
+	m.Differs = seen.Differs && !seen.Diverged && !seen.Disputed
 	if said == nil && v.heardBy(known.ID) == nil {
 		m.State = StateSilent
 		m.Problem = whySilent(seen)
@@ -289,7 +298,11 @@ func (v *view) member(known replica.MemberStatus) Member {
 	switch {
 	case seen.Diverged:
 		m.State = StateDiverged
-		m.Problem = "the member's state differed from that of most members at the last comparison"
+		m.Problem = "the member's state differed from that of most members at the last comparison, so it refuses reads and commands"
+	case seen.Disputed:
+		m.State = StateDiverged
+		m.Problem = "the member's state differed from that of another one at the last comparison; it still serves, " +
+			"because too few voters took part to decide which is right"
 	case said != nil && said.Waiting != "":
 		m.State, m.Problem = StateWaiting, said.Waiting
 	case judged.Unfit && m.Role != RoleJoining:
@@ -313,6 +326,7 @@ func (v *view) observations(id uint64) (seen replica.MemberStatus) {
 		seen.LastError = cmp.Or(seen.LastError, by.LastError)
 		seen.Silent = cmp.Or(seen.Silent, by.Silent)
 		seen.Diverged = seen.Diverged || by.Diverged
+		seen.Disputed = seen.Disputed || by.Disputed
 		seen.Outdated = seen.Outdated || by.Outdated
 		seen.Differs = seen.Differs || by.Differs
 		if phrase.OlderCopy.In(by.LastError) {
@@ -377,6 +391,9 @@ const beforeFixingApply = "Before you deploy a changed Apply, read " +
 // the member's name, or is empty. undecided is noStatePrevails.
 func adviceOn(m Member, undecided bool) string {
 	switch {
+	case m.State == StateDiverged && !undecided && m.Role == RoleJoining:
+		return "has a different state from the cluster after the same commands, so it is not promoted. Remove it, or correct its " +
+			"state machine. If the cluster's state machines held data before Open, restore a backup of a member with that data."
 	case m.State == StateDiverged && !undecided:
 		return "has a different state from most members. Back up its data directory, find the nondeterminism in " +
 			"the state machine's Apply, and then replace the member. " + beforeFixingApply

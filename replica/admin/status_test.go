@@ -16,7 +16,7 @@ import (
 )
 
 func (c cluster) machine(server uint64) (machine *sum) {
-	require.NoError(c.t, c.Member(server).Read(c.t.Context(), func(s *sum) { machine = s }))
+	require.NoError(c.t, c.Member(server).Read(replica.AllowDiverged(c.t.Context()), func(s *sum) { machine = s }))
 	return machine
 }
 

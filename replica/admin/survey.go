@@ -66,7 +66,7 @@ func (v *view) comparing() bool {
 	return slices.ContainsFunc(v.reports, func(r replica.Status) bool {
 		return slices.ContainsFunc(r.Members, func(m replica.MemberStatus) bool {
 			own, known := roster(v.own.Members).byID(m.ID)
-			return known && own.Diverged != m.Diverged
+			return known && (own.Diverged != m.Diverged || own.Disputed != m.Disputed)
 		})
 	})
 }

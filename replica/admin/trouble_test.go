@@ -21,7 +21,7 @@ import (
 	"github.com/raft/raft/replica/admin"
 )
 
-// A member forgets the last comparison when it restarts, but its snapshot keeps the wrong state.
+// The snapshot keeps the wrong state.
 func TestDivergedMemberStaysUnreadyAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)

@@ -34,7 +34,7 @@ func (s *Status) noteVersions(of func(id uint64) uint64) {
 // changedDigest comes before the other advice on diverged members, because replacing them would not help.
 const changedDigest = "The members run different application versions, so their states may be equal although their digests differ. " +
 	"Before you replace a member, check that the state machine's Digest writes the same bytes in these versions. " +
-	"If it does not, correct it or roll back, and run “raftctl verify” again: until then, the member still shows as diverged. " +
+	"If it does not, correct it or roll back: the members then compare their states again. " +
 	"See https://github.com/raft/raft/blob/main/docs/program/changing.md#keep-the-digest"
 
 // hasMixedVersions needs noteVersions.

@@ -35,6 +35,9 @@ func (e *Engine) Admit(g *Group, how belonging.Entrance) {
 		how.NeedsRequest = how.NeedsRequest && !e.cfg.Requested
 		g.belong(belonging.Started{How: how})
 	}
+	if !g.in(modeEnded) {
+		g.startVerifying()
+	}
 	if g.in(modeMending) {
 		e.StateDamaged(g, g.mending.work.damage)
 	}

@@ -66,6 +66,7 @@ func (g *Group) resume() error {
 
 // propose gives package raft the waiting calls, and all else that the next Ready must reflect.
 func (g *Group) propose() {
+	g.enforceRefusal()
 	if why := g.refuseCommands(); why != nil {
 		g.calls.refuseSome(why, func(c *Call) bool { return c.Kind == CallCommand })
 	}
@@ -73,7 +74,7 @@ func (g *Group) propose() {
 		g.proposeCalls()
 		g.reads.ask(g.rn)
 	}
-	g.verifying.askForRound(&g.node)
+	g.verifying.askForRound(&g.node, g.may(useState) && g.health.HasReached(g.applying.index))
 	g.borrowLimit()
 	g.notices.permitWatchers(&g.node)
 	g.snapshots.commitState(&g.node)

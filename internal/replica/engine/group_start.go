@@ -6,6 +6,7 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/corehooks"
+	"github.com/raft/raft/internal/replica/comparison"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftpb"
@@ -25,6 +26,8 @@ type GroupConfig struct {
 	StateAt    uint64 // the index of the last entry that the state on disk includes
 	Compared   int64  // the time in the last StoreCompared, or 0
 	Attempted  int64  // the stored Digest.Attempt, or 0
+	// Findings is the Memory of the last StoreFindings, or nil.
+	Findings *comparison.Memory
 	// Damage is set if the machine has no state. The Snapshots then give only the members.
 	Damage *Damage
 	// Many is Config.Many of the engine that will run the group.
@@ -85,8 +88,9 @@ func NewGroup(cfg GroupConfig) (*Group, error) {
 			frugal:     frugalIf(cfg.Pinner),
 		},
 		retention: retention{begin: cut{index: first - 1}, state: from.Size},
-		verifying: verifying{digester: cfg.Digester, since: cfg.Compared, triedAt: cfg.Attempted},
+		verifying: newVerifying(&cfg, last),
 	}
+	g.publishAnswers()
 	g.health.Applied(from.Index, from.Index, 0)
 	if r, _ := ReadRecord(cfg.Log); r != nil { // Engine.Admit reports an error
 		g.publishCluster(r.Cluster)

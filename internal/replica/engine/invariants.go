@@ -240,7 +240,7 @@ func (e *Engine) checkModes() {
 			useState:        slices.ContainsFunc(e.out.Tasks, func(t Task) bool { return t.Group == g && t.Save != nil }),
 		} {
 			if happened && held&forbiddenIn[a] != 0 {
-				broken("member %d took action %d, which is forbidden in mode %07b (see mode.go): "+
+				broken("member %d took action %d, which is forbidden in mode %08b (see mode.go): "+
 					"its state changed from %+v to %+v", e.self, a, held, before, after)
 			}
 		}

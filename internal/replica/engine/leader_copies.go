@@ -121,7 +121,7 @@ func (g *Group) copyOf(v *health.View, m *health.Member) copyKind {
 		said.Flawed = g.mending.flaw != nil
 	}
 	diverged := g.verifying.finding(m.ID).Mark == comparison.Diverged ||
-		slices.ContainsFunc(said.Members, func(s MemberStatus) bool { return s.ID == m.ID && s.Diverged })
+		slices.ContainsFunc(said.Members, func(s MemberStatus) bool { return s.ID == m.ID && (s.Diverged || s.Disputed) })
 	switch signs := g.health.Signs(v, m); {
 	case m.Joining:
 		return copyNew

@@ -4,13 +4,14 @@ import "github.com/raft/raft/internal/replica/belonging"
 
 // mode says what a member is doing. It is a set, because several of these can hold at once: a new member may find its
 // state damaged, and be removed before it is mended. The mode is not stored, so it cannot disagree with the parts.
-type mode uint8
+type mode uint16
 
 const (
 	modeEnrolling mode = 1 << iota // package belonging gives the member no part in Raft
 	modeHealing                    // it takes part, but Config.Peers is still adding it
 	modeMending                    // its state is damaged (mending.go)
 	modeRestoring                  // a backup passes through the log (restores.go)
+	modeRefusing                   // it gives its program no answers (refusing.go)
 	modeLeaving                    // it was removed, but may still be needed for a vote
 	modeHalted                     // it has lost data, and ends when that is stored (losses.go)
 	modeEnded                      // the engine has forgotten it
@@ -56,7 +57,7 @@ var forbiddenIn = [...]mode{
 	takeTicks:         modeHalted | modeEnded,
 	runRaft:           withoutRaft,
 	beginToRest:       modeMending | modeRestoring,
-	leadProgram:       modeMending,
+	leadProgram:       modeMending | modeRefusing,
 	sendRequests:      modeEnrolling | modeEnded,
 	balanceLeaders:    modeRestoring,
 	useState:          modeMending,
@@ -73,6 +74,7 @@ func (g *Group) in(m mode) bool {
 		m&modeLeaving != 0 && g.belonging.Phase() == belonging.Leaving ||
 		m&modeHealing != 0 && g.belonging.IsHealing() ||
 		m&modeMending != 0 && g.mending.work != nil ||
+		m&modeRefusing != 0 && g.refusal() != nil ||
 		m&modeRestoring != 0 && g.restores.holdsProposals(&g.node)
 }
 

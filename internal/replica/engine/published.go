@@ -18,6 +18,8 @@ type published struct {
 	replayingAt uint64
 	// logged is the result of Logged.
 	logged atomic.Uint64
+	// answers decides Refusal and MayBeWrong. It is nil for most groups.
+	answers atomic.Pointer[answers]
 	// holds is the result of HoldsCommands.
 	holds atomic.Bool
 	// abandoned counts the proposed commands whose callers have left since the last tick, and cancelled those of
@@ -62,6 +64,19 @@ func (g *Group) publishLogged() {
 	if index != g.Logged() {
 		g.published.logged.Store(index)
 	}
+}
+
+// publishAnswers reports whether a refusal has begun, ended or got another cause.
+func (g *Group) publishAnswers() (changed bool) {
+	var before answers
+	if a := g.published.answers.Load(); a != nil {
+		before = *a
+	}
+	now := g.answers()
+	if now != before {
+		g.published.answers.Store(new(now))
+	}
+	return now.refusal != before.refusal
 }
 
 func (g *Group) publishHolding(holds bool) {

@@ -3,7 +3,6 @@ package engine
 import (
 	"slices"
 
-	"github.com/raft/raft/internal/replica/comparison"
 	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/wire"
 )
@@ -36,7 +35,7 @@ func (g *Group) prospectFor(least uint64) prospect {
 	switch {
 	case !g.may(useState):
 		return alsoDamaged
-	case g.mending.flaw != nil, g.verifying.finding(g.engine.self).Mark == comparison.Diverged:
+	case g.mending.flaw != nil, g.verifying.isMarked(g.engine.self):
 		return unable
 	case s.wholeFrom(least) != nil:
 		return willing

@@ -127,6 +127,9 @@ func (e *Engine) Fetched(g *Group, wanted, info *SnapshotInfo, err error) {
 	f := g.snapshots.announced
 	g.snapshots.fetching, g.snapshots.announced = nil, nil
 	e.touch(g)
+	if err == nil && g.verifying.isMarked(f.From) {
+		err = errMarkedSender
+	}
 	g.mending.transferEnded(err)
 	if err == nil || errors.Is(err, ErrSnapshotNotStored) {
 		g.snapshots.failure.tried(health.NoState, e.now, err)

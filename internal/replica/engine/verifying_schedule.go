@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"hash/crc32"
 	"slices"
+	"time"
 
 	"github.com/raft/raft/internal/replica/comparison"
 	"github.com/raft/raft/internal/replica/wire"
@@ -33,11 +34,14 @@ func (e *Engine) verifyInTurn() {
 
 func (g *Group) verifyIfDue() {
 	e, v := g.engine, &g.verifying
+	if !v.isRegular(&e.cfg) {
+		return
+	}
 	now := e.cfg.Clock()
 	if v.since == 0 {
 		v.noteTime(&g.node)
 	}
-	if !g.leader.isSelf || e.full != nil || g.triedInPeriodOf(now) {
+	if !g.leader.isSelf || e.full != nil || g.triedInPeriodOf(now) || e.cfg.VerifyByDefault && !g.mayCompareByDefault(now) {
 		v.dueAt = 0
 		return
 	}
@@ -52,6 +56,26 @@ func (g *Group) verifyIfDue() {
 		e.verifyAt = e.now + e.cfg.VerifyTicks/uint64(4*len(e.order)) // after a long stop, all groups are due at once
 	}
 	e.touch(g)
+}
+
+const hour = 3600 * time.Second
+
+// isRegular reports whether the group has a schedule. Without a Digester, that is of use only to a program that
+// knows its snapshots to be comparable.
+func (v *verifying) isRegular(cfg *Config) bool {
+	return cfg.VerifyTicks > 0 && (v.digester || !cfg.VerifyByDefault)
+}
+
+// mayCompareByDefault holds a comparison that the program has not asked for back while a member runs the last release,
+// so that an upgrade can still be rolled back without a surprise. It also leaves an hour after the last comparison, or
+// after the first start.
+func (g *Group) mayCompareByDefault(now int64) bool {
+	for id := range g.members.Addresses {
+		if g.engine.hasGreeted(id) && !g.engine.isCurrent(id) {
+			return false
+		}
+	}
+	return time.Duration(now-g.verifying.since).Abs() >= hour
 }
 
 // triedInPeriodOf reports whether the last comparison or attempt lies in the same period as this time. The periods of
@@ -80,7 +104,7 @@ func (g *Group) scheduleSeed() uint64 {
 
 // beginAttempt is called before this member hashes its state. It returns Digest.Attempt.
 func (v *verifying) beginAttempt(n *node, marker wire.Marker) (unixNano int64) {
-	if n.engine.cfg.VerifyTicks == 0 || marker != wire.MarkDigests {
+	if !v.isRegular(&n.engine.cfg) || marker != wire.MarkDigests {
 		return 0
 	}
 	v.triedAt = n.engine.cfg.Clock()

@@ -14,7 +14,7 @@ const markComparing = "comparing"
 
 // storedAttempt returns engine.GroupConfig.Attempted.
 func (k *Kernel) storedAttempt(group uint64) (unixNano int64) {
-	if k.cfg.VerifyEvery == 0 {
+	if k.cfg.VerifyEvery < 0 {
 		return 0
 	}
 	data, _ := disk.ReadFile(k.identity.fs, marks{me: k.identity, group: group}.path(markComparing))

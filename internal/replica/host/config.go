@@ -46,6 +46,9 @@ type Config struct {
 	Version       uint64
 }
 
+// defaultVerifyEvery holds only for a replica.Digester, so withDefaults leaves the field unset.
+const defaultVerifyEvery = 24 * time.Hour
+
 // withDefaults returns a copy with defaults for unset fields, or an error that matches ErrConfig.
 func (c Config) withDefaults() (Config, error) {
 	c.Members = c.trimmedAll(c.Members)
@@ -78,7 +81,7 @@ func (c *Config) firstProblem(drawsID bool) (problem string) {
 		problem = "Dir: not set: specify a data directory that only this member uses"
 	case c.Tick < time.Millisecond:
 		problem = fmt.Sprintf("Tick: %v is less than a millisecond: give it a unit, as in 100 * time.Millisecond", c.Tick)
-	case c.VerifyEvery != 0 && c.VerifyEvery < c.Tick:
+	case c.VerifyEvery > 0 && c.VerifyEvery < c.Tick:
 		problem = fmt.Sprintf("VerifyEvery: %v is less than a tick: give it a unit, as in time.Hour", c.VerifyEvery)
 	case c.SnapshotBytes < 0:
 		problem = fmt.Sprintf("SnapshotBytes: %d is negative", c.SnapshotBytes)

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -139,7 +140,7 @@ func (m *Member) Commands(ctx context.Context, after Token, yield func(*raftpb.E
 		}
 		commands, err := feed.Next()
 		for _, e := range commands {
-			if err := m.whyEnded(ctx); err != nil || !yield(e, Token{Cluster: m.group.Cluster(), Index: e.Index}) {
+			if err := cmp.Or(m.whyEnded(ctx), m.Refusal(ctx)); err != nil || !yield(e, Token{Cluster: m.group.Cluster(), Index: e.Index}) {
 				return err
 			}
 		}

@@ -77,6 +77,19 @@ func storedStatus(me *Identity, log *raftlog.Group) (engine.Status, error) {
 		s.Members = engine.StatusOf(members)
 		s.Snapshot = snapshot
 		s.Committed = max(s.Committed, snapshot)
+		err = showFindings(&s, marks{me: me, group: log.ID()})
 	}
 	return s, err
+}
+
+// showFindings adds the result of the last comparison to the status of a stopped member.
+func showFindings(s *engine.Status, m marks) error {
+	memory, err := m.findings()
+	if memory == nil {
+		return err
+	}
+	for i := range s.Members {
+		s.Members[i].ShowFinding(memory.Findings[s.Members[i].ID])
+	}
+	return nil
 }

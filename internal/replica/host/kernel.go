@@ -181,7 +181,8 @@ func (k *Kernel) Attach(driver Driver, network Network, batches LogWriter, engin
 	engines.Requested = k.held
 	engines.Load = &k.load
 	engines.Tick = k.cfg.Tick
-	engines.VerifyTicks = uint64(k.cfg.VerifyEvery / k.cfg.Tick)
+	engines.VerifyTicks = uint64(max(0, cmp.Or(k.cfg.VerifyEvery, defaultVerifyEvery)) / k.cfg.Tick)
+	engines.VerifyByDefault = k.cfg.VerifyEvery == 0
 	engines.Synced = k.greeter.Extents.Synced
 	for i := range engines.Workers {
 		engines.Worker = i

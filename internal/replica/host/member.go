@@ -194,7 +194,7 @@ func (m *Member) Read(ctx context.Context, c *engine.Call, f func()) error {
 	locked := !c.WantsLock.Swap(false)
 	switch {
 	case locked && err == nil:
-		err = m.runner.seeLocked(f)
+		err = m.runner.seeLocked(ctx, forProgram, f)
 		if _, damaged := err.(*engine.Damage); damaged {
 			err = m.See(ctx, f)
 		}
@@ -206,16 +206,21 @@ func (m *Member) Read(ctx context.Context, c *engine.Call, f func()) error {
 	return err
 }
 
+// viewer says who sees a state. An operator may see one from which the program gets no answers.
+type viewer bool
+
+const forProgram, forOperator viewer = true, false
+
 // seeUndamaged is like See, but does not wait for a repair.
-func (m *Member) seeUndamaged(ctx context.Context, f func()) error {
+func (m *Member) seeUndamaged(ctx context.Context, who viewer, f func()) error {
 	if err := m.lockState(ctx); err != nil {
 		return err
 	}
-	return m.runner.seeLocked(f)
+	return m.runner.seeLocked(ctx, who, f)
 }
 
 // seeLocked releases the read lock, which the caller has.
-func (r *Runner) seeLocked(f func()) error {
+func (r *Runner) seeLocked(ctx context.Context, who viewer, f func()) error {
 	defer r.gate.rUnlock()
 	if err := r.Damage(); err != nil {
 		return err
@@ -223,8 +228,16 @@ func (r *Runner) seeLocked(f func()) error {
 	if r.readErr != nil {
 		return r.readErr
 	}
+	if err := r.group.Refusal(ctx, r.index.Load()); err != nil && who == forProgram {
+		return err
+	}
 	f()
 	return nil
+}
+
+// Refusal implements replica.Member.Refusal.
+func (m *Member) Refusal(ctx context.Context) error {
+	return m.group.Refusal(ctx, m.runner.index.Load())
 }
 
 // Wait implements replica.Member.Wait. `read` makes a linearizable read with the given function.
@@ -239,10 +252,13 @@ func (m *Member) Wait(ctx context.Context, read func(func()) error, until func()
 		}
 	}
 	// Each later state was reached after the call began, so it needs no further round of messages.
+	_, changed := m.now() // a refusal changes the view
 	err := read(check)
 	for err == nil && next != nil {
 		select {
 		case <-next:
+		case <-changed:
+			_, changed = m.now()
 		case <-ctx.Done():
 		case <-m.ended:
 			return m.err

@@ -97,6 +97,9 @@ func (m *Member) checkBackup(ctx context.Context, r io.Reader, spool *snapshot.S
 	} else if err != nil {
 		return 0, err
 	}
+	if about != nil && about.Diverged && !engine.AllowsDiverged(ctx) {
+		return 0, engine.ErrDivergedBackup
+	}
 	began := time.Now()
 	state := bufio.NewReaderSize(watch(spool.Open(), "checking a backup", spool.Size()), 64<<10)
 	err = replaceState(scratch, max(1, cmp.Or(about, &snapshot.Backup{}).Index), 0, func() error { return scratch.Restore(state) })

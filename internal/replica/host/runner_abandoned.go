@@ -14,7 +14,7 @@ func (r *Runner) DropAbandoned() {
 	for _, t := range r.tasks {
 		clearAbandoned(t.Calls)
 		clearAbandoned(t.Reads)
-		isRead := len(t.Reads) > 0 && onlyReads(&t) && t.Digest == nil
+		isRead := len(t.Reads) > 0 && onlyReads(&t)
 		t.Reads = slices.DeleteFunc(t.Reads, func(c *engine.Call) bool { return c == nil })
 		if !isRead || len(t.Reads) > 0 {
 			kept = append(kept, t)

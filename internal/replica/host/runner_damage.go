@@ -180,8 +180,9 @@ func (r *Runner) discard(t *engine.Task) error {
 	if t.Reserve != nil {
 		r.files.Reserve(*t.Reserve)
 	}
-	if digest := t.Digest; digest != nil {
+	for range t.Digest.Sums() {
 		const unusedSum = 1
+		digest := t.Digest
 		r.event(func(e *engine.Engine) { e.Digested(g, digest, unusedSum, why) })
 	}
 	if info := t.Save; info != nil {
@@ -262,8 +263,8 @@ func (r *Runner) endRepair() error {
 	return r.files.FS().SyncDir(r.marks.dir()) // an earlier attempt may have removed the mark
 }
 
-// See calls f, unless the state machine has failed, the member has ended, or ctx ends while the machine
-// is being changed or mended. No command is applied while f runs.
+// See calls f, unless the state machine has failed, the member has ended or refuses answers, or ctx ends while the
+// machine is being changed or mended. No command is applied while f runs.
 func (m *Member) See(ctx context.Context, f func()) error {
 	for {
 		if d := m.runner.damage.Load(); d != nil {
@@ -275,7 +276,7 @@ func (m *Member) See(ctx context.Context, f func()) error {
 				return &waitError{cause: m.whyEnded(ctx), why: m.explain()}
 			}
 		}
-		err := m.seeUndamaged(ctx, f)
+		err := m.seeUndamaged(ctx, forProgram, f)
 		if _, damaged := err.(*engine.Damage); !damaged {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/raft/raft/internal/replica/comparison"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
@@ -26,6 +27,12 @@ type Stored struct {
 
 // Reached implements replica.Stored.Reached.
 func (s *Stored) Reached() uint64 { return s.reached }
+
+// Diverged implements replica.Stored.Diverged.
+func (s *Stored) Diverged() (bool, error) {
+	memory, err := marks{me: s.me}.findings()
+	return memory != nil && memory.Findings[s.me.Get().ID].Mark == comparison.Diverged, err
+}
 
 // ReadStored implements replica.ReadStored.
 func ReadStored(dir string, f func(*Stored) error) (err error) {

@@ -100,7 +100,11 @@ func (m *Member) Leading(ctx context.Context) (context.Context, error) {
 			return nil, m.err
 		}
 	}
-	return nil, &waitError{cause: m.whyEnded(ctx), why: "this member has not become the leader"}
+	cause := m.whyEnded(ctx)
+	if why := m.Refusal(ctx); why != nil {
+		cause = fmt.Errorf("%w (%w)", cause, why)
+	}
+	return nil, &waitError{cause: cause, why: "this member has not become the leader"}
 }
 
 // contextOf returns a context that ends with this leadership, or nil if that has ended.

@@ -23,16 +23,25 @@ import (
 // Its first block is a Backup as JSON.
 const backupMagic = "rbackup1"
 
+// divergedMagic begins a backup that is Diverged. Release 0.14 would ignore that field, but refuses this magic.
+const divergedMagic = "rbackupD"
+
 // Backup describes a backup.
 type Backup struct {
 	Cluster      string
 	Group, Index uint64
 	Taken        time.Time
+	// Diverged: the state differed from that of other members at the last comparison.
+	Diverged bool
 }
 
 // WriteBackup writes a backup of the state that `write` writes.
 func WriteBackup(w io.Writer, b Backup, write func(io.Writer) error) error {
-	s, err := newSnapshotWriter(w, backupMagic, &snapshotHeader{Cluster: b.Cluster, Group: b.Group, Index: b.Index, Taken: b.Taken.UTC()})
+	magic := backupMagic
+	if b.Diverged {
+		magic = divergedMagic
+	}
+	s, err := newSnapshotWriter(w, magic, &snapshotHeader{Cluster: b.Cluster, Group: b.Group, Index: b.Index, Taken: b.Taken.UTC(), Diverged: b.Diverged})
 	if err == nil {
 		err = CallWrite(write, s)
 	}
@@ -45,6 +54,9 @@ func WriteBackup(w io.Writer, b Backup, write func(io.Writer) error) error {
 // LacksState reports whether these bytes begin a backup, and hold no more than its header.
 func LacksState(first []byte) bool {
 	block, isBackup := bytes.CutPrefix(first, []byte(backupMagic))
+	if !isBackup {
+		block, isBackup = bytes.CutPrefix(first, []byte(divergedMagic))
+	}
 	return isBackup && (len(block) < blockHeader || uint32(len(block)-blockHeader) <= binary.LittleEndian.Uint32(block))
 }
 
@@ -84,10 +96,10 @@ func ReadBackup(w io.Writer, r io.Reader) (*Backup, error) {
 		return nil, err
 	case magic == "":
 		return nil, fmt.Errorf("%w: the file is empty", ErrBackupDamaged)
-	case magic == backupMagic || magic == snapshotMagic:
+	case magic == backupMagic || magic == divergedMagic || magic == snapshotMagic:
 	case strings.HasPrefix(backupMagic, magic):
 		return nil, fmt.Errorf("%w: the file is truncated", ErrBackupDamaged)
-	case resembles(magic, backupMagic):
+	case resembles(magic, backupMagic) || resembles(magic, divergedMagic):
 		return nil, fmt.Errorf("%w, or was written by a newer version: the file begins with %q", ErrBackupDamaged, magic)
 	default:
 		return nil, ErrNoBackup
@@ -111,6 +123,9 @@ func copyState(w io.Writer, in *bufio.Reader, magic string) (*Backup, error) {
 	if err != nil {
 		return nil, err
 	}
+	if s.header.Diverged != (magic == divergedMagic) {
+		return nil, fmt.Errorf("%w: its header does not fit its first bytes, %q", ErrBackupDamaged, magic)
+	}
 	if s.header.Stateless {
 		return nil, errors.New("this snapshot file holds no state, because it was written for a state machine that " +
 			"stores its data in separate files: restore from a backup instead")
@@ -123,7 +138,7 @@ func copyState(w io.Writer, in *bufio.Reader, magic string) (*Backup, error) {
 	} else if err != io.EOF {
 		return nil, err
 	}
-	return &Backup{Cluster: s.header.Cluster, Group: s.header.Group, Index: s.header.Index, Taken: s.header.Taken}, nil
+	return &Backup{Cluster: s.header.Cluster, Group: s.header.Group, Index: s.header.Index, Taken: s.header.Taken, Diverged: s.header.Diverged}, nil
 }
 
 // Spool is a temporary file for a state that is to be restored. OpenDir removes one that a crash has left.

@@ -50,9 +50,10 @@ type snapshotHeader struct {
 	Dirs               map[uint64]string `json:",omitempty"`
 	// Stateless: the file holds no state, because the state machine has it on disk.
 	Stateless bool
-	// Cluster and Taken are set only in a backup (backup.go).
-	Cluster string    `json:",omitempty"`
-	Taken   time.Time `json:",omitzero"`
+	// Cluster, Taken and Diverged are set only in a backup (backup.go).
+	Cluster  string    `json:",omitempty"`
+	Taken    time.Time `json:",omitzero"`
+	Diverged bool      `json:",omitempty"`
 }
 
 func (h *snapshotHeader) info(size int64) (*engine.SnapshotInfo, error) {

@@ -39,6 +39,28 @@ type Extents struct {
 	HeardOf func(host uint64) Extent
 	// WentBack is called with each proof that the directory of this host has gone back.
 	WentBack func(proof error)
+	// Noticed is called when another host shows an older copy of its directory. That proves nothing, because the copy may
+	// run beside the real member. It may be nil.
+	Noticed func(host uint64)
+}
+
+func (h *Greeter) began() uint64 {
+	if h.Extents == nil {
+		return 0
+	}
+	return h.Extents.AtStart
+}
+
+// showsOlder reports whether the sender of a greeting has started with less than this host had heard of it.
+func (h *Greeter) showsOlder(g *Greeting) bool {
+	heard := h.heardOf(g.From)
+	return g.Current && heard.Run != hashRun(g.Run) && heard.Synced > g.Began
+}
+
+func (h *Greeter) noticeIf(older bool, host uint64) {
+	if older && h.Extents != nil && h.Extents.Noticed != nil {
+		h.Extents.Noticed(host)
+	}
 }
 
 func (h *Greeter) heardOf(host uint64) Extent {
@@ -85,6 +107,7 @@ func (h *Greeter) CheckAdmitted(g *Greeting) error { return h.compare(g.From, g.
 
 // CheckAnswer is like CheckGreeting, for the answer of a host. That is a proof if a Config or a log has named its address.
 func (h *Greeter) CheckAnswer(from uint64, a *Answer, address string) error {
+	h.noticeIf(a.Older, from)
 	named := h.Named != nil && slices.Contains(h.Named(from), address)
 	if a.Refused != "" {
 		named = h.isOnlyAt(from, address)

@@ -34,10 +34,14 @@ groups:
         labels: {severity: page}
         annotations: {summary: "{{ $value }} groups on {{ $labels.instance }} have no leader, so commands sent to them on this host cannot complete"}
       - alert: ReplicaDiverged
-        # Only a comparison with a replica.Digester finds this: set Config.VerifyEvery, or run "raftctl verify".
+        # Only a comparison with a replica.Digester finds this.
         expr: max by (job, group) (replica_diverged) > 0
         labels: {severity: page}
         annotations: {summary: "The members of {{ $labels.job }} have different states or digests: run raftctl status before you replace a member"}
+      - alert: ReplicaAllDiverged
+        expr: min by (job, group) (replica_diverged_self) > 0
+        labels: {severity: page}
+        annotations: {summary: "All running members of {{ $labels.job }} refuse reads and commands, because their states differ: run raftctl status"}
       - alert: ReplicaGroupsDiverged
         expr: max by (job) (replica_groups_diverged) > 0
         labels: {severity: page}

@@ -48,6 +48,7 @@ var ofReplica = []incident{
 	{"NoLeader", series{"voters": stays(3), "voters_up": stays(2), "leader_known": turns(1, 0)}},
 	{"GroupsLeaderless", series{"groups_leaderless": turns(0, 1), "voters_spare": turns(0, -1)}},
 	{"Diverged", series{"diverged": turns(0, 1)}},
+	{"AllDiverged", series{"diverged_self": turns(0, 1)}},
 	{"GroupsDiverged", series{"groups_diverged": turns(0, 1)}},
 	{"TwoClusters", series{"split": turns(0, 1)}},
 	{"FilesMissing", series{"up": stays(1), "files_missing": turns(0, 1), "log_full": turns(0, 1)}},

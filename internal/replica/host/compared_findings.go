@@ -1,0 +1,80 @@
+package host
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"io/fs"
+	"math"
+	"sync/atomic"
+
+	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/replica/comparison"
+	"github.com/raft/raft/internal/replica/disk"
+	"github.com/raft/raft/internal/replica/engine"
+)
+
+// markFindings is a file with what comparisons have found about the members of a group. It exists once one of them has
+// differed. It outlasts the marks, so that a member that returns with an old mark cannot bring that back.
+const markFindings = "findings"
+
+// findingsFile is the content of that file, as JSON.
+type findingsFile struct {
+	Memory json.RawMessage // a comparison.Memory
+	Sum    uint32          // its CRC-32
+}
+
+// findings returns engine.GroupConfig.Findings. A corrupt file may have held a mark, so it counts as one until the
+// next comparison.
+func (m marks) findings() (*comparison.Memory, error) {
+	data, err := disk.ReadFile(m.me.fs, m.path(markFindings))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, fmt.Errorf("replica: reading the result of the last comparison: %w", err)
+	}
+	var file findingsFile
+	var memory comparison.Memory
+	if json.Unmarshal(data, &file) != nil || file.Sum != crc32.ChecksumIEEE(file.Memory) || json.Unmarshal(file.Memory, &memory) != nil {
+		unknown := comparison.Finding{Index: math.MaxUint64, Mark: comparison.Diverged, Verdict: comparison.Tied}
+		memory = comparison.Memory{Findings: map[uint64]comparison.Finding{m.me.Get().ID: unknown}}
+	}
+	return &memory, nil
+}
+
+func (m marks) setFindings(memory *comparison.Memory) error {
+	data, err := json.Marshal(memory)
+	if err != nil {
+		return err
+	}
+	return writeFile(m.me.fs, m.path(markFindings), func(w io.Writer) error {
+		return json.NewEncoder(w).Encode(findingsFile{Memory: data, Sum: crc32.ChecksumIEEE(data)})
+	})
+}
+
+// findingsWriter stores the newest findings, in whatever order the driver runs the writes.
+type findingsWriter struct {
+	newest atomic.Pointer[comparison.Memory]
+	mu     notify.Mutex // held while the file changes
+}
+
+// storeFindings performs an effect StoreFindings.
+func (w *Worker) storeFindings(e engine.StoreFindings) {
+	r := RunnerOf(e.Group)
+	if r.findings == nil {
+		r.findings = &findingsWriter{}
+	}
+	f := r.findings
+	f.newest.Store(&e.Memory)
+	w.kernel.driver.Store(e.Group, func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if memory := f.newest.Swap(nil); memory != nil {
+			if err := r.marks.setFindings(memory); err != nil {
+				w.Event(func(en *engine.Engine) { en.FindingsNotStored(e.Group, err) })
+			}
+		}
+	})
+}
