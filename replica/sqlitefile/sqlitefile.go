@@ -3,7 +3,7 @@
 // A raftsql backup is a database file with a checksum trailer, called the seal, after its last page. SQLite ignores
 // the trailer. It consists of "raftsql1", the change counter from the database header, and the big-endian CRC-32C
 // of all pages. If SQLite modifies the file, it increments the counter in the header. The trailer then no longer
-// applies, and the file is treated as an ordinary database.
+// applies, and the file is treated as an ordinary database. A backup of a diverged member has "raftsqlD" instead.
 package sqlitefile
 
 import (
@@ -21,7 +21,11 @@ import (
 // Magic is the string that every SQLite database file starts with.
 const Magic = "SQLite format 3\x00"
 
-const sealMagic = "raftsql1"
+// A seal begins with one of these. Release 0.14 takes the second for a corrupt seal, and so refuses it.
+const sealMagic, divergedMagic = "raftsql1", "raftsqlD"
+
+// ErrDiverged says that a backup is intact, but from a member whose state may have diverged.
+var ErrDiverged = errors.New("the backup is from a member that may have diverged")
 
 // The header of a database has these fields.
 const (
@@ -46,8 +50,8 @@ func (s *sealer) Write(b []byte) (int, error) {
 	return s.sum.Write(b)
 }
 
-func (s *sealer) seal() []byte {
-	return s.sum.Sum(append([]byte(sealMagic), s.header[atCounter:][:4]...))
+func (s *sealer) seal(magic string) []byte {
+	return s.sum.Sum(append([]byte(magic), s.header[atCounter:][:4]...))
 }
 
 var errNoDatabase = errors.New("the input is not a database in SQLite's file format. If it is compressed or encrypted, unpack it; " +
@@ -55,7 +59,14 @@ var errNoDatabase = errors.New("the input is not a database in SQLite's file for
 
 // Seal writes a raftsql backup to w. It calls write to produce the SQLite database file, and appends a checksum
 // trailer.
-func Seal(w io.Writer, write func(io.Writer) error) error {
+func Seal(w io.Writer, write func(io.Writer) error) error { return sealWith(sealMagic, w, write) }
+
+// SealDiverged is like [Seal], but marks the backup as that of a diverged member.
+func SealDiverged(w io.Writer, write func(io.Writer) error) error {
+	return sealWith(divergedMagic, w, write)
+}
+
+func sealWith(magic string, w io.Writer, write func(io.Writer) error) error {
 	s := newSealer()
 	if err := write(io.MultiWriter(w, s)); err != nil {
 		return err
@@ -63,14 +74,14 @@ func Seal(w io.Writer, write func(io.Writer) error) error {
 	if len(s.header) < headerSize {
 		return errNoDatabase
 	}
-	_, err := w.Write(s.seal())
+	_, err := w.Write(s.seal(magic))
 	return err
 }
 
 // Copy copies the pages of a SQLite database or raftsql backup from r to w, and reads r to EOF. sealed reports
 // whether the input had a backup's checksum trailer. Copy fails if pages are missing or do not match that checksum.
 // If r is a file, Copy also fails if a write-ahead log or journal next to it may hold changes. After an error,
-// discard the output.
+// discard the output. Only after [ErrDiverged] is it complete.
 func Copy(w io.Writer, r io.Reader) (sealed bool, _ error) {
 	if f, is := r.(interface{ Name() string }); is {
 		if err := requireAlone(f.Name()); err != nil {
@@ -91,14 +102,18 @@ func Copy(w io.Writer, r io.Reader) (sealed bool, _ error) {
 	} else if err != nil {
 		return false, err
 	}
-	return checkSeal(r, s.seal())
+	return checkSeal(r, s)
 }
 
-// checkSeal reads the rest of r, after the last page. If a seal is there, it must be want.
-func checkSeal(r io.Reader, want []byte) (sealed bool, _ error) {
+// checkSeal reads the rest of r, after the last page. If a seal is there, it must be that of s.
+func checkSeal(r io.Reader, s *sealer) (sealed bool, _ error) {
+	magic, want := sealMagic, s.seal(sealMagic)
 	found, err := io.ReadAll(io.LimitReader(r, int64(len(want))))
 	if err != nil {
 		return false, err
+	}
+	if bytes.HasPrefix(found, []byte(divergedMagic)) {
+		magic, want = divergedMagic, s.seal(divergedMagic)
 	}
 	sealed = bytes.HasPrefix(found, want[:len(want)-crc32.Size])
 	cut := len(found) > 0 && bytes.HasPrefix(want, found)
@@ -108,9 +123,12 @@ func checkSeal(r io.Reader, want []byte) (sealed bool, _ error) {
 	// SQLite itself may leave whole pages behind the last one, or a former seal.
 	more, err := io.Copy(io.Discard, r)
 	hasSizeOfSeal := more == 0 && len(found) == len(want)
-	if err == nil && hasSizeOfSeal && !bytes.HasPrefix(found, []byte(sealMagic)) {
+	if err == nil && hasSizeOfSeal && !bytes.HasPrefix(found, []byte(magic)) {
 		return false, errors.New("the backup is corrupt: its checksum trailer is overwritten, possibly by a crash " +
 			"while the backup was being copied")
+	}
+	if err == nil && sealed && magic == divergedMagic {
+		err = ErrDiverged
 	}
 	return sealed, err
 }

@@ -87,3 +87,18 @@ func TestDatabaseWithAJournalIsRefused(t *testing.T) {
 		assert.Equal(t, tt.refused, requireAlone(path) != nil, name)
 	}
 }
+
+func TestBackupOfADivergedMemberIsMarked(t *testing.T) {
+	pages, _ := twoPages(t)
+	var backup, got bytes.Buffer
+	require.NoError(t, SealDiverged(&backup, func(w io.Writer) error { _, err := w.Write(pages); return err }))
+	require.Equal(t, "raftsqlD\x00\x00\x00\x00Z\xd5\x1b>", string(backup.Bytes()[len(pages):]), "the stored format")
+	sealed, err := Copy(&got, bytes.NewReader(backup.Bytes()))
+	require.ErrorIs(t, err, ErrDiverged)
+	assert.True(t, sealed)
+	assert.Equal(t, pages, got.Bytes())
+
+	backup.Bytes()[len(pages)-1]++
+	_, err = Copy(io.Discard, &backup)
+	assert.ErrorContains(t, err, "corrupt")
+}

@@ -27,6 +27,9 @@ func (e *Engine) Local() (*pages.View, time.Time, error) {
 // Write implements driver.Source.
 func (e *Engine) Write(ctx context.Context) (driver.Turn, error) {
 	e.following.noteUse()
+	if err := e.Refusal(ctx); err != nil { // a holder of the turn would begin at once
+		return nil, turn.NoEffect(err)
+	}
 	t, began := &transaction{engine: e, caller: driver.Unlimited(ctx)}, time.Now()
 	if e.machine.store.Err() != nil || e.machine.flaws.known() { // a holder of the turn would begin at once, and not wait for the repair
 		if err := e.Barrier(ctx); err != nil {
@@ -57,6 +60,9 @@ func (e *Engine) Write(ctx context.Context) (driver.Turn, error) {
 
 // Overwrite commits a version that was made outside a transaction.
 func (e *Engine) Overwrite(ctx context.Context, content *pages.View) error {
+	e.overwrites.Add(1)
+	defer e.overwrites.Add(-1)
+	ctx = replica.AllowDiverged(ctx)
 	for {
 		t, err := e.Write(ctx)
 		if err == nil {

@@ -82,7 +82,7 @@ func (s *salvage) run(t *target, dirs []string, progress func(int64)) error {
 		s.result.Damaged = append(s.result.Damaged, why)
 	}
 	if s.result.Whole() {
-		return seal(t.out)
+		return seal(t.out, false)
 	}
 	return nil
 }
