@@ -74,6 +74,12 @@ func (b *biased) Digest() (func(replica.DigestWriter) error, error) {
 
 // The members have snapshots at different indexes, so replaying their logs with the fix would give three states.
 func TestRepairOfDivergedMemberSurvivesTheFix(t *testing.T) {
+	t.Run("one differs", func(t *testing.T) { repairDivergence(t, []int{1, 2, 1}, 0) })
+	t.Run("all refuse", func(t *testing.T) { repairDivergence(t, []int{1, 2, 3}, cli.ExitWarning) })
+}
+
+// checked is the exit status of a check of the correct member's backup.
+func repairDivergence(t *testing.T, biases []int, checked int) {
 	s := backupSite(t)
 	all := configs(3)
 	members := make([]*replica.Member[*biased, int, int], len(all))
@@ -90,7 +96,7 @@ func TestRepairOfDivergedMemberSurvivesTheFix(t *testing.T) {
 		all[i].Listener = nil
 		all[i].Members[all[i].ID] = ports.Reserve(t)
 	}
-	for i, bias := range []int{1, 2, 1} {
+	for i, bias := range biases {
 		start(i, bias)
 	}
 	u := operator(t, urls)
@@ -100,6 +106,11 @@ func TestRepairOfDivergedMemberSurvivesTheFix(t *testing.T) {
 	}
 	u.expect(cli.ExitCritical, "verify")
 	u.expect(cli.ExitCritical, "status") // the upgrade loop would stop here
+	marked, correct := filepath.Join(t.TempDir(), "marked"), filepath.Join(t.TempDir(), "correct")
+	u.expect(0, "backup --url "+urls[0]+" "+correct)
+	u.expect(checked, "backup --check "+correct)
+	u.expect(0, "backup --url "+urls[1]+" "+marked, "from a diverged member")
+	u.expect(cli.ExitFailed, "restore --yes "+marked, "--diverged")
 
 	block := strings.NewReplacer("10.0.0.1", urls[0], "10.0.0.2", urls[1]).Replace(guideBlock(t, "correct="))
 	s.run("urls() { echo $1; }; export RAFTCTL_TOKEN_FILE=token RAFTCTL_URL=" + strings.Join(urls, ",") + "\n" + pasted(block))

@@ -38,7 +38,7 @@ type stored struct {
 	Contradicted bool `json:"contradicted,omitempty"`
 	// CommittedEntry is the entry at Log.Committed.
 	CommittedEntry *fingerprint `json:"committed_entry,omitempty"`
-	// Damage is the warning about a damaged state. The log is whole all the same.
+	// Damage is the warning about a damaged or diverged state. The log is whole all the same.
 	Damage  string         `json:"damage,omitempty"`
 	Log     admin.Log      `json:"log"`
 	Members []storedMember `json:"members"`
@@ -127,6 +127,10 @@ func newStored(machine, path string, g replica.GroupStatus) *stored {
 	}
 	for _, m := range g.Members {
 		l.Members = append(l.Members, storedMember{admin.ID(m.ID), m.Address, m.Voter})
+		if m.ID == g.ID && (m.Diverged || m.Disputed) {
+			l.Damage = cmp.Or(l.Damage, "its state differed from that of other members at the last comparison: "+
+				"if possible, recover another member instead")
+		}
 	}
 	if !slices.ContainsFunc(l.Members, func(m storedMember) bool { return m.ID == l.ID }) {
 		l.Unusable = cmp.Or(l.Unusable, "the member has never been added to the cluster, or was removed")

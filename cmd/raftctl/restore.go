@@ -19,6 +19,9 @@ import (
 
 var errNotBare = fmt.Errorf("%w. If it is a raw snapshot of the state machine, use --bare", snapshot.ErrNoBackup)
 
+var errDivergedBackup = errors.New("the backup is from a member that may have diverged: " +
+	"if you have checked that its state is the right one, restore it with --diverged")
+
 // requireBackup checks that a stream begins like a backup. A member of 0.14 would take any other bytes for a raw snapshot.
 func requireBackup(r io.Reader) (io.Reader, error) {
 	in := bufio.NewReader(r)
@@ -60,6 +63,8 @@ func (s *session) examine(f *os.File) (source, error) {
 		err = nil
 	} else if errors.Is(err, snapshot.ErrNoBackup) {
 		err = errNotBare
+	} else if err == nil && checked.diverged && !s.diverged {
+		err = errDivergedBackup
 	}
 	return source{f, fmt.Sprintf("%s (%s)", f.Name(), about), info.Size()}, err
 }
@@ -104,6 +109,9 @@ func (s *session) restore(ctx context.Context, args []string) error {
 	parameters := url.Values{}
 	if s.bare {
 		parameters.Set("bare", "true")
+	}
+	if s.diverged {
+		parameters.Set("diverged", "true")
 	}
 	return s.post(ctx, a, "restore", parameters, io.TeeReader(from, p), p)
 }
