@@ -198,7 +198,8 @@ func TestClusterKeepsTheDirectoryOfAMachine(t *testing.T) {
 		addOne(t, c.Start(1), 2)
 		assert.NotZero(t, last.Index)
 		c.Wipe(1)
-		addOne(t, c.Start(1), 1)
+		require.NoError(t, c.Start(1).Bootstrap(t.Context()))
+		addOne(t, c.Member(1), 1)
 	})
 	assert.Equal(t, 3, closed)
 }
