@@ -6,7 +6,6 @@ var tableBootstrap = []Mutant{
 		Number: "720", Name: "empty-directories-bootstrap", File: "internal/replica/host/kernel_groups.go",
 		Change:   "Members with empty directories begin a cluster without a request, also if their volumes are not mounted.",
 		Expected: rules(OneHistory),
-		Test:     "TestEmptyDirectoriesWaitForARequest",
 		Old:      "NeedsRequest: !k.held && k.cfg.needsRequest(members)",
 		New:      "NeedsRequest: false",
 	},

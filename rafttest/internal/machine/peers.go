@@ -28,6 +28,8 @@ type peersRun struct {
 	moving, shifted bool
 	// swapped: a server has run with an empty directory in place of its own.
 	swapped bool
+	// sawRequest has the ids of the disks that were in use while a server had a request for a bootstrap.
+	sawRequest map[uint64]bool
 	// calmSince is the last step at which a fault has delayed or dropped frames.
 	calmSince int
 }
@@ -45,6 +47,7 @@ type peerServer struct {
 	// sawCluster: since its start at the step startedAt, it has been new beside a running member for long enough to notice.
 	startedAt  int
 	sawCluster bool
+	asked      bool // for a bootstrap, since that start
 	// displaced: another directory has had the address of this one, so the cluster may have removed it.
 	displaced bool
 	// votes: a member has seen it as a voter. It has run and followed the leader `lead` since the step followsSince.
@@ -56,7 +59,7 @@ type peerServer struct {
 }
 
 func (t *Test) newPeersRun(p *machinePlan) *peersRun {
-	r := &peersRun{machineRun: t.newRun(p), clusters: map[uint64]*machineGroup{}}
+	r := &peersRun{machineRun: t.newRun(p), clusters: map[uint64]*machineGroup{}, sawRequest: map[uint64]bool{}}
 	r.resolve = r.lookUp
 	return r
 }
@@ -175,6 +178,9 @@ func (r *peersRun) step() {
 	if r.disturbed() {
 		r.calmSince = r.now
 	}
+	if r.plan.onRequest {
+		r.requestBootstrap()
+	}
 	first := int(r.plan.noise(uint64(r.now)) % uint64(len(r.servers)))
 	for i := range r.servers {
 		r.stepServer(r.servers[(first+i)%len(r.servers)])
@@ -232,7 +238,7 @@ func (r *peersRun) start(s *peerServer) (err error) {
 	s.listed = r.addresses()
 	s.followsSince = r.now
 	s.startedAt = r.now
-	s.sawCluster = false
+	s.sawCluster, s.asked = false, false
 	if s.mislisted != "" {
 		s.listed = slices.Insert(s.listed, 0, s.mislisted) // the list stays sorted
 	}
@@ -243,6 +249,7 @@ func (r *peersRun) start(s *peerServer) (err error) {
 	o.ID = s.id
 	o.Address = s.address
 	o.Peers = s.listed
+	o.Unasked = r.plan.onRequest
 	o.Version = simhost.Current
 	if h.sim, err = simhost.Open(r.machines, o); err != nil {
 		return err
@@ -322,6 +329,7 @@ func (r *peersRun) enter(s *peerServer, cluster uint64) {
 		if s.sawCluster {
 			r.fail(OneHistory, "%v bootstraps a second cluster, although it has seen an existing one among its Peers since it started", s)
 		}
+		r.checkRequested(s)
 		g = &machineGroup{}
 		r.addGroup(g)
 		r.clusters[cluster] = g

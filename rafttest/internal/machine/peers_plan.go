@@ -47,6 +47,7 @@ func newPeersPlan(seed uint64) *machinePlan {
 	}
 	p.rests = rng.IntN(3) == 0
 	p.slowReads = p.hasSlowReads()
+	p.onRequest = p.bootstrapsOnRequest()
 	faults := []string{eventWipe, eventWipe, eventWipe}
 	for _, kind := range []string{eventKill, eventPower, eventStall, eventSlow, eventCut, eventCut, eventBreak, eventLag, eventAdd, eventStranger} {
 		if rng.IntN(2) == 0 {
