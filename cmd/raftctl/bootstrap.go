@@ -41,10 +41,15 @@ func (s *session) bootstrap(ctx context.Context, _ []string) error {
 // whyNotNew returns why these members must not, or cannot, be asked for a new cluster; or nil.
 func whyNotNew(all []*remote.Answer) error {
 	for _, a := range all {
-		if !a.Empty {
-			return &cli.Exit{Status: cli.ExitWarning, Text: fmt.Sprintf("nothing was changed, because the member at %s has data, "+
-				`has stopped, or needs no request in its release: see "raftctl status". It reports: %s`, a.URL, a.Summary)}
+		if a.Empty {
+			continue
 		}
+		why := "has data"
+		if len(a.Members) == 0 { // it has stopped, or its release has no such field
+			why = "does not report that its directory is empty"
+		}
+		return &cli.Exit{Status: cli.ExitWarning, Text: fmt.Sprintf("nothing was changed, because the member at %s %s. "+
+			"Its status: %s", a.URL, why, a.Summary)}
 	}
 	for _, a := range all {
 		if err := a.MayChange(); err != nil {

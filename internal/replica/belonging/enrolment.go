@@ -131,8 +131,9 @@ func (a *enrolment) compare(v, w *answer) int {
 // follows from the directories that it has seen. So all agree on the id, even if a directory is
 // replaced meanwhile.
 func (a *enrolment) found() verdict {
-	if why := a.whyUnfit(); why != "" && !a.join && a.running == nil {
-		return verdict{why: why}
+	unfit := a.whyUnfit()
+	if unfit != "" && !a.join && a.running == nil { // the operator need not wait for the others to learn that
+		return verdict{why: unfit}
 	}
 	if a.roster != nil {
 		if why := a.whyNoFounding(); why != "" {
@@ -165,10 +166,12 @@ func (a *enrolment) found() verdict {
 		return verdict{why: "NonVoter is set, and no running cluster has responded. To bootstrap a new cluster, " +
 			"leave NonVoter unset on at least one member"}
 	case a.join:
-		return verdict{why: "Join is set, and no running cluster has responded. To bootstrap a new cluster, " +
-			"leave Join unset on at least one member"}
-	case a.whyUnfit() != "" || !a.isRequested():
-		return verdict{why: a.whyUnfit()}
+		return verdict{why: "Join is set, and no running cluster has responded. Check the volumes and the other servers. " +
+			"To bootstrap a new cluster, leave Join unset on at least one member, and send the request to that one"}
+	case unfit != "":
+		return verdict{why: unfit}
+	case !a.isRequested():
+		return verdict{} // State.WaitsFor has the advice
 	}
 	return a.propose(dirs)
 }
