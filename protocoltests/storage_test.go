@@ -323,6 +323,7 @@ func TestMemoryStorageSnapshots(t *testing.T) {
 	snap, err := s.Snapshot()
 	require.NoError(t, err)
 	require.Equal(t, "state", string(snap.Data))
+	require.NoError(t, s.Append([]*raftpb.Entry{{Index: 5, Term: 2, Type: raftpb.EntryConfChange}, {Index: 6, Term: 2}}))
 	created, err := s.CreateSnapshot(5, &raftpb.ConfState{Voters: []uint64{1, 2}}, []byte("newer"))
 	require.NoError(t, err)
 	require.Equal(t, "newer", string(created.Data))

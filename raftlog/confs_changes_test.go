@@ -3,6 +3,7 @@ package raftlog_test
 import (
 	"log/slog"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -21,6 +22,8 @@ type changingLog struct {
 	log    *raftlog.Log
 	batch  raftlog.Batch
 	logged strings.Builder
+	// refused counts the errors that note has got.
+	refused int
 }
 
 func newChangingLog(t *testing.T) *changingLog {
@@ -78,6 +81,14 @@ func (l *changingLog) snapshot(index uint64, voters ...uint64) {
 
 func (l *changingLog) set(index uint64, voters ...uint64) {
 	require.NoError(l.t, l.batch.SetConfState(l.group(), index, &raftpb.ConfState{Voters: voters}))
+}
+
+func (l *changingLog) note(err error) {
+	if err != nil {
+		require.ErrorIs(l.t, err, raft.ErrConfig)
+		require.ErrorContains(l.t, err, "differs from the last stored one")
+		l.refused++
+	}
 }
 
 func (l *changingLog) compact(index uint64) { require.NoError(l.t, l.batch.Compact(l.group(), index)) }
@@ -140,18 +151,21 @@ func TestSnapshotChecksOnlyChangesSinceTheStoredConfiguration(t *testing.T) {
 		calls func(*changingLog)
 		want  []uint64
 	}{
-		"they come later":        {func(l *changingLog) { l.snapshot(2) }, []uint64{1}},
-		"the second snapshot":    {func(l *changingLog) { l.reopen(); l.snapshot(2); l.snapshot(7) }, nil},
-		"they are compacted":     {func(l *changingLog) { l.compact(6); l.write(); l.snapshot(7) }, nil},
-		"they are replaced":      {func(l *changingLog) { l.save(3); l.compact(6); l.write(); l.snapshot(7) }, []uint64{1}},
-		"a restart, replaced":    {func(l *changingLog) { l.reopen(); l.save(3); l.snapshot(7) }, []uint64{1}},
-		"a snapshot has them":    {func(l *changingLog) { l.snapshot(4, 1, 2, 3); l.compact(6); l.write(); l.snapshot(7) }, []uint64{1, 2, 3}},
-		"a snapshot has one":     {func(l *changingLog) { l.snapshot(3, 1, 2); l.compact(3); l.snapshot(7) }, nil},
-		"both are set":           {func(l *changingLog) { l.set(3, 1, 2); l.set(4, 1, 2, 3); l.snapshot(7) }, []uint64{1, 2, 3}},
-		"one is set":             {func(l *changingLog) { l.set(3, 1, 2); l.snapshot(5); l.compact(5); l.write(); l.snapshot(7) }, nil},
-		"both are set late":      {func(l *changingLog) { l.snapshot(7); l.set(3, 1, 2); l.set(4, 1, 2, 3) }, []uint64{1, 2, 3}},
-		"one is set late":        {func(l *changingLog) { l.snapshot(7); l.set(3, 1, 2) }, nil},
-		"rejected ones, and set": {func(l *changingLog) { l.set(4, 1); l.snapshot(7) }, []uint64{1}},
+		"they come later":            {func(l *changingLog) { l.snapshot(2) }, []uint64{1}},
+		"the second snapshot":        {func(l *changingLog) { l.reopen(); l.snapshot(2); l.snapshot(7) }, nil},
+		"they are compacted":         {func(l *changingLog) { l.compact(6); l.write(); l.snapshot(7) }, nil},
+		"they are replaced":          {func(l *changingLog) { l.save(3); l.compact(6); l.write(); l.snapshot(7) }, []uint64{1}},
+		"a restart, replaced":        {func(l *changingLog) { l.reopen(); l.save(3); l.snapshot(7) }, []uint64{1}},
+		"compacted before a restart": {func(l *changingLog) { l.compact(6); l.reopen(); l.snapshot(7) }, nil},
+		"compacted before a search":  {func(l *changingLog) { l.reopen(); l.compact(6); l.write(); l.snapshot(7) }, nil},
+		"set, compacted, a restart":  {func(l *changingLog) { l.set(4, 1, 2, 3); l.compact(6); l.reopen(); l.snapshot(7) }, []uint64{1, 2, 3}},
+		"a snapshot has them":        {func(l *changingLog) { l.snapshot(4, 1, 2, 3); l.compact(6); l.write(); l.snapshot(7) }, []uint64{1, 2, 3}},
+		"a snapshot has one":         {func(l *changingLog) { l.snapshot(3, 1, 2); l.compact(3); l.snapshot(7) }, nil},
+		"both are set":               {func(l *changingLog) { l.set(3, 1, 2); l.set(4, 1, 2, 3); l.snapshot(7) }, []uint64{1, 2, 3}},
+		"one is set":                 {func(l *changingLog) { l.set(3, 1, 2); l.snapshot(5); l.compact(5); l.write(); l.snapshot(7) }, nil},
+		"both are set late":          {func(l *changingLog) { l.snapshot(7); l.set(3, 1, 2); l.set(4, 1, 2, 3) }, []uint64{1, 2, 3}},
+		"one is set late":            {func(l *changingLog) { l.snapshot(7); l.set(3, 1, 2) }, nil},
+		"rejected ones, and set":     {func(l *changingLog) { l.set(4, 1); l.snapshot(7) }, []uint64{1}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newChangingLog(t)
@@ -166,15 +180,21 @@ func TestSnapshotChecksOnlyChangesSinceTheStoredConfiguration(t *testing.T) {
 	}
 }
 
-func TestSnapshotWithAnUnexplainedConfigurationIsReported(t *testing.T) {
+func TestSnapshotWithAnUnexplainedConfigurationIsRefused(t *testing.T) {
 	type step = func(*changingLog)
 	save := func(first uint64, changes ...raftpb.ConfChangeI) step {
 		return func(l *changingLog) { l.save(first, changes...) }
 	}
 	snapshot := func(index uint64, voters ...uint64) step {
-		return func(l *changingLog) { l.snapshot(index, voters...) }
+		return func(l *changingLog) {
+			l.note(l.batch.CreateSnapshot(l.group(), index, &raftpb.ConfState{Voters: voters}, nil))
+		}
 	}
-	set := func(index uint64, voters ...uint64) step { return func(l *changingLog) { l.set(index, voters...) } }
+	set := func(index uint64, voters ...uint64) step {
+		return func(l *changingLog) {
+			l.note(l.batch.SetConfState(l.group(), index, &raftpb.ConfState{Voters: voters}))
+		}
+	}
 	receive := func(voters ...uint64) step {
 		meta := &raftpb.SnapshotMetadata{Index: 3, Term: 1, ConfState: &raftpb.ConfState{Voters: voters}}
 		return func(l *changingLog) {
@@ -189,14 +209,21 @@ func TestSnapshotWithAnUnexplainedConfigurationIsReported(t *testing.T) {
 		errors int
 		steps  []step
 	}{
-		{"ignores a received snapshot", 1, []step{receive(1, 2), save(4), snapshot(6, 1), snapshot(7, 1)}},
+		{"ignores a received snapshot", 2, []step{receive(1, 2), save(4), snapshot(6, 1), snapshot(7, 1)}},
 		{"ignores one after a restart", 1, []step{save(2), reopen, receive(1, 2), save(4), snapshot(6, 1)}},
 		{"a restart without entries", 1, []step{reopen, save(2), snapshot(6, 1, 2)}},
 		{"a later change", 1, []step{save(2), save(7, addition(2)), snapshot(6, 1, 2)}},
 		{"an earlier change", 1, []step{save(2, addition(2)), snapshot(2, 1, 2), compact, snapshot(6, 1)}},
 		{"an overwritten change", 1, []step{save(2, addition(2)), reopen, save(2), snapshot(6, 1, 2)}},
 		{"differs from SetConfState", 1, []step{save(2, addition(2)), set(2, 1, 2), snapshot(6, 1)}},
+		{"entries from before a restart", 1, []step{save(2), reopen, snapshot(6, 1, 2)}},
+		{"SetConfState", 1, []step{save(2), set(6, 1, 2), snapshot(6, 1)}},
+		{"SetConfState after a restart", 1, []step{save(2), reopen, set(6, 1, 2)}},
+		{"SetConfState at the snapshot", 1, []step{save(2, addition(2)), snapshot(2, 1, 2), set(2, 1)}},
 
+		{"a change from before a restart", 0, []step{save(2, addition(2)), reopen, snapshot(6, 1, 2)}},
+		{"a replay", 0, []step{save(2, addition(2)), set(2, 1, 2), reopen, set(2, 1, 2), set(2, 1)}},
+		{"SetConfState before its entry", 0, []step{set(2, 1, 2), save(2, addition(2))}},
 		{"another order", 0, []step{receive(1, 2), save(4), snapshot(6, 2, 1)}},
 		{"no earlier configuration", 0, []step{receive(), save(4), snapshot(6, 1, 2)}},
 		{"a change", 0, []step{save(2, addition(2)), snapshot(2, 1, 2)}},
@@ -213,9 +240,20 @@ func TestSnapshotWithAnUnexplainedConfigurationIsReported(t *testing.T) {
 				step(l)
 			}
 			l.write()
-			require.Equal(t, tt.errors, strings.Count(l.logged.String(), "level=ERROR"), l.logged.String())
+			require.Equal(t, tt.errors, l.refused)
 		})
 	}
+}
+
+// A corrupt entry proves nothing about the voters. The snapshot may be what lets the member drop it.
+func TestUnreadableEntriesAllowAnyConfiguration(t *testing.T) {
+	l := newChangingLog(t)
+	l.save(2)
+	l.reopen()
+	l.fs.ReadFault = func(string) error { return syscall.EIO }
+	_, err := l.group().Entries(2, 3, raft.NoLimit)
+	require.Error(t, err)
+	l.snapshot(6, 1, 2)
 }
 
 // An application may encrypt its entries before it saves them.

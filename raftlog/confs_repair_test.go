@@ -11,19 +11,8 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// correctedStorage overrides the stored configuration.
-type correctedStorage struct {
-	raft.Storage
-	conf *raftpb.ConfState
-}
-
-func (s correctedStorage) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
-	hard, _, err := s.Storage.InitialState()
-	return hard, s.conf, err
-}
-
-// The steps are those of "Repair a stored ConfState" in docs/upgrading.md, on a follower, which sends no snapshot.
-func TestANewSnapshotRepairsAStoredConfState(t *testing.T) {
+// The steps are those of "Repair a stored ConfState" in docs/upgrading.md.
+func TestRepairConfState(t *testing.T) {
 	right := &raftpb.ConfState{Voters: []uint64{1, 2, 3, 4, 5}}
 	outdated := &raftpb.ConfState{Voters: []uint64{1, 2, 3}}
 	for _, tt := range []struct {
@@ -52,17 +41,22 @@ func TestANewSnapshotRepairsAStoredConfState(t *testing.T) {
 					require.NoError(t, group.SetApplied(applied))
 				}
 			}
-			snap := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: 9, Term: 2, ConfState: tt.stored}}
+			snap := &raftpb.Snapshot{Data: []byte("state"), Metadata: &raftpb.SnapshotMetadata{Index: 9, Term: 2, ConfState: tt.stored}}
 			require.NoError(t, batch.Save(group, snap, nil, &raftpb.HardState{Term: 2, Commit: 9}))
 			if tt.stateOnDisk {
 				require.NoError(t, batch.SetConfState(group, 9, tt.stored))
 			}
 			reopen(9)
 
-			node, err := raft.NewRawNode(&raft.Config{ID: 3, Storage: correctedStorage{group, right}, Applied: 9})
+			require.ErrorIs(t, batch.RepairConfState(group, 9, nil), raft.ErrConfig)
+			require.NoError(t, batch.RepairConfState(group, 9, right))
+			reopen(9)
+			repaired, err := group.Snapshot()
+			require.NoError(t, err)
+			require.Equal(t, `2/9 voters:[1 2 3 4 5] data:"state"`, raftpb.DescribeSnapshot(repaired))
+			node, err := raft.NewRawNode(&raft.Config{ID: 3, Storage: group, Applied: 9})
 			require.NoError(t, err)
 			require.Equal(t, right.Voters, node.Status().Config.Voters)
-			require.ErrorIs(t, batch.CreateSnapshot(group, 9, right, nil), raft.ErrSnapOutOfDate, "it takes one more entry")
 			require.NoError(t, node.Step(&raftpb.Message{
 				Type: raftpb.MsgApp, From: 5, To: 3, Term: 2, LogTerm: 2, Index: 9, Commit: 10,
 				Entries: []*raftpb.Entry{{Term: 2, Index: 10}},

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/testing/tier"
@@ -50,12 +51,12 @@ func TestSnapshotInheritsTheConfiguration(t *testing.T) {
 		{"set after a restart", []call{{"applied", 0, 0}, {"snap", 4, 0}, flush, reopen, {"snap", 5, 0}, flush, reopen, {"set", 3, 2}}, 0, 2},
 		{"set late", []call{{"set", 1, 1}, {"snap", 5, 0}, flush, {"set", 3, 2}, {"set", 6, 3}}, 2, 3},
 		{"set again by a replay", []call{{"set", 1, 1}, {"set", 3, 2}, {"snap", 5, 0}, {"set", 1, 1}}, 2, 2},
-		{"unless it has its own", []call{{"set", 1, 1}, {"snap", 4, 0}, {"snap", 5, 2}, {"set", 5, 3}}, 2, 3},
+		{"unless it has its own", []call{{"set", 1, 1}, {"snap", 4, 0}, {"snap", 5, 2}, {"set", 6, 3}}, 2, 3},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			fs, log := newLog(t)
 			for index := 1; index <= 9; index++ {
-				require.NoError(t, save(log, 1, entry(index, 1)))
+				require.NoError(t, save(log, 1, anyChange(index)))
 			}
 			var b raftlog.Batch
 			for _, c := range append(tt.calls, flush, reopen) {
@@ -181,6 +182,8 @@ func changeBoth(t *testing.T, rng *rand.Rand, term uint64, memory *raft.MemorySt
 		cs := soleVoter(term * rng.Uint64N(2))
 		if _, stored, _ := memory.InitialState(); len(stored.GetVoters()) == 0 {
 			cs = soleVoter(term)
+		} else if _, err := memory.Snapshot(); err != nil {
+			cs = proto.CloneOf(stored) // after Open, the log does not know the entries that were compacted beyond the snapshot
 		}
 		_, want = memory.CreateSnapshot(index, cs, data)
 		got = b.CreateSnapshot(g, index, cs, data)
@@ -211,7 +214,7 @@ func readBoth(t *testing.T, rng *rand.Rand, memory, group raft.Storage) {
 
 func requireSameError(t *testing.T, want, got error) {
 	t.Helper()
-	for _, kind := range []error{nil, raft.ErrCompacted, raft.ErrUnavailable, raft.ErrSnapOutOfDate} {
+	for _, kind := range []error{nil, raft.ErrCompacted, raft.ErrUnavailable, raft.ErrSnapOutOfDate, raft.ErrConfig} {
 		require.Equal(t, errors.Is(want, kind), errors.Is(got, kind), "want %v, got %v", want, got)
 	}
 }

@@ -180,7 +180,11 @@ func (w *writer) change(b *raftlog.Batch, id uint64) {
 		require.NoError(w.t, m.Save(snap, nil, hs))
 	case kind < 5 && applied > first:
 		cs, data := &raftpb.ConfState{Voters: []uint64{1, applied}}, w.bytes(50)
+		if _, stored, _ := m.InitialState(); stored != nil {
+			cs = stored // no entry changes it
+		}
 		if _, err := m.CreateSnapshot(applied, cs, data); err != nil {
+			require.ErrorIs(w.t, err, raft.ErrSnapOutOfDate)
 			require.Error(w.t, b.CreateSnapshot(g, applied, cs, data))
 			return
 		}

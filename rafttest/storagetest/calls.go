@@ -52,12 +52,15 @@ func (w unsyncedWrite) String() string {
 	return "SaveUnsynced" + strings.TrimPrefix(w.write.String(), "Save")
 }
 
+// createSnapshot may have another configuration than the snapshot before it only if the entry at its index is a
+// configuration change. Otherwise a store may refuse it.
 type createSnapshot struct {
 	index uint64
 	conf  *raftpb.ConfState
 }
 
-func createSnapshotAt(index uint64) createSnapshot { return createSnapshot{index, confAt(index)} }
+// createSnapshotAt always has the same configuration.
+func createSnapshotAt(index uint64) createSnapshot { return createSnapshot{index, confAt(5)} }
 
 // invoke accepts a refusal from a store that has made a snapshot at this index or later by itself.
 func (c createSnapshot) invoke(s Store) error {
@@ -130,10 +133,13 @@ func (s saved) nextTerm() *raftpb.HardState {
 	}
 }
 
+// committedEntries ends with a configuration change, so that a snapshot with another configuration may follow.
 func committedEntries(tr *trial) call {
 	hs := tr.saved.nextTerm()
 	hs.Commit = tr.saved.last() + 3
-	return write{entries: run(tr.saved.last()+1, hs.Term, hs.Term, hs.Term), hs: hs}
+	entries := run(tr.saved.last()+1, hs.Term, hs.Term, hs.Term)
+	entries[2] = confChange(hs.Commit, hs.Term, entries[2].Data)
+	return write{entries: entries, hs: hs}
 }
 
 // growLog commits enough entries for a store to fill several segments, or to exceed the number that it keeps.
@@ -241,10 +247,11 @@ func snapshotAndEntries(tr *trial) call {
 }
 
 func newSnapshot(tr *trial) call {
-	if tr.saved.hard.GetCommit() <= tr.snapIndex {
+	commit := tr.saved.hard.GetCommit()
+	if commit <= tr.snapIndex || len(tr.saved.given) > 0 && tr.saved.entry(commit).Type == raftpb.EntryNormal {
 		tr.do(committedEntries(tr))
 	}
-	return createSnapshotAt(tr.saved.hard.GetCommit())
+	return createSnapshot{tr.saved.hard.Commit, confAt(tr.saved.hard.Commit)}
 }
 
 func compactPrefix(tr *trial) call {

@@ -109,7 +109,11 @@ func testHardState(tr *trial) {
 }
 
 func testCreateSnapshot(tr *trial) {
-	tr.do(appending(run(1, 1, 1, 2, 2, 3, 3), 5))
+	entries := run(1, 1, 1, 2, 2, 3, 3)
+	for i, e := range entries {
+		entries[i] = confChange(e.Index, e.Term, e.Data)
+	}
+	tr.do(appending(entries, 5))
 	for _, c := range []createSnapshot{{1, &raftpb.ConfState{Voters: []uint64{1}}}, createSnapshotAt(3), {5, &raftpb.ConfState{Voters: []uint64{2}}}} {
 		tr.do(c)
 		tr.do(compact{c.index}) // from now on, a store cannot put the snapshot off

@@ -59,7 +59,7 @@ func randomEntry(index, term uint64) *raftpb.Entry {
 	for i := range data {
 		data[i] = byte(rng.Uint32())
 	}
-	if rng.IntN(4) == 0 {
+	if rng.IntN(2) == 0 {
 		return confChange(index, term, data)
 	}
 	return &raftpb.Entry{Index: index, Term: term, Data: data}
@@ -118,10 +118,16 @@ func drawConf(rt *rapid.T, index uint64) *raftpb.ConfState {
 }
 
 func (m model) createSnapshot(rt *rapid.T) {
-	if m.snapIndex >= m.saved.hard.GetCommit() {
-		rt.Skip("nothing to apply")
+	var changes []uint64
+	for i := m.snapIndex + 1; i <= m.saved.hard.GetCommit(); i++ {
+		if m.saved.entry(i).Type != raftpb.EntryNormal {
+			changes = append(changes, i)
+		}
 	}
-	i := index(rt, "index", m.snapIndex+1, m.saved.hard.Commit)
+	if len(changes) == 0 {
+		rt.Skip("no configuration change to apply")
+	}
+	i := rapid.SampledFrom(changes).Draw(rt, "index")
 	m.do(createSnapshot{i, drawConf(rt, i)})
 }
 

@@ -60,9 +60,9 @@ func (sub *subject) testOverwrittenTail(t testing.TB, kind crashKind) {
 		func(tr *trial) { tr.do(receivedSnapshot(tr, 5)) },
 	}
 	cover := []func(*trial){
-		func(tr *trial) { tr.do(createSnapshotAt(tr.saved.last())) },
+		func(tr *trial) { tr.do(newSnapshot(tr)) },
 		func(tr *trial) {
-			tr.do(createSnapshotAt(tr.saved.last()))
+			tr.do(newSnapshot(tr))
 			tr.do(compact{tr.snapIndex})
 		},
 		func(tr *trial) { tr.do(receivedSnapshot(tr, tr.saved.last()+1)) },

@@ -108,10 +108,11 @@ func (sub *subject) probeInitialState(s *Store) error {
 }
 
 func (sub *subject) probeSnapshots(s *Store) error {
-	if err := (*s).Save(snapshot(5, 1), run(6, 1, 1, 1), hardState(1, 8)); err != nil {
+	received := snapshot(5, 1)
+	if err := (*s).Save(received, run(6, 1, 1, 1), hardState(1, 8)); err != nil {
 		return err
 	}
-	if err := createSnapshotAt(6).invoke(*s); err != nil {
+	if err := (createSnapshot{6, received.Metadata.ConfState}).invoke(*s); err != nil {
 		return err
 	}
 	snap, err := askSnapshot(*s)

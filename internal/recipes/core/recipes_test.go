@@ -295,6 +295,9 @@ func TestRecipeRepairConfState(t *testing.T) {
 				one.startOn(repairedStorage{one.group, one.applied, faulty, right})
 				d.write(command)
 			}
+			var b raftlog.Batch
+			require.NoError(t, b.RepairConfState(one.group, faulty, right)) // raftlog stands in for a storage that checks nothing
+			require.NoError(t, one.log.Write(&b))
 			require.NoError(t, one.snapshot())
 			one.reboot()
 			_, err := raft.NewRawNode(&raft.Config{ID: 1, Storage: repairedStorage{one.group, one.applied, faulty, right}})
@@ -302,6 +305,31 @@ func TestRecipeRepairConfState(t *testing.T) {
 			d.requireDurable("abcd", 1, 2, 3)
 		})
 	}
+}
+
+// All members have stored wrong voters, so raftlog refuses their next snapshots.
+func TestRecipeRepairConfStateInRaftlog(t *testing.T) {
+	d, one, _, _ := deploy(t, raft.Config{})
+	right, faulty := one.conf, one.applied
+	for _, s := range d.servers {
+		s.conf = &raftpb.ConfState{Voters: []uint64{1, 2}}
+		s.snapshotAndCompact()
+		s.conf = right
+	}
+	d.write("b")
+	for _, s := range d.servers {
+		require.ErrorIs(t, s.snapshot(), raft.ErrConfig)
+		s.reboot()
+		var b raftlog.Batch
+		require.NoError(t, b.RepairConfState(s.group, faulty, right))
+		require.NoError(t, s.log.Write(&b))
+		s.restart()
+	}
+	d.write("c")
+	for _, s := range d.servers {
+		s.snapshotAndCompact()
+	}
+	d.requireDurable("abc", 1, 2, 3)
 }
 
 // The majority has a wrong state, also in its snapshots.

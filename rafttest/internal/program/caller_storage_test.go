@@ -193,6 +193,11 @@ func (c *caller) compact() error {
 		return c.files.compact(index, conf, data)
 	}
 	var batch raftlog.Batch
+	if c.has("stores any ConfState") { // like a storage that checks nothing
+		if err := batch.RepairConfState(c.disk.Group(1), index, conf); err != nil {
+			return err
+		}
+	}
 	if err := batch.CreateSnapshot(c.disk.Group(1), index, conf, data); err != nil {
 		return err
 	}

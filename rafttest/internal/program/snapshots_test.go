@@ -50,8 +50,9 @@ func TestSnapshotAtTheCommitIndexIsFound(t *testing.T) {
 func TestFourSeedsNameMistakesWithReceivedSnapshots(t *testing.T) {
 	tier.Slow(t)
 	for _, tt := range []struct{ quirks, only, want string }{
-		{"ignores a received ConfState", "replaceMember", `^rule SnapshotMatchesIndex.*ConfState`},
-		{"ignores a received ConfState, own storage", "replaceMember", `^rule ResumeAtApplied.*ConfState`},
+		{"ignores a received ConfState", "replaceMember", `^rule Recovery.*differs from the last stored one`},
+		{"ignores a received ConfState, stores any ConfState", "replaceMember", `^rule SnapshotMatchesIndex.*ConfState`},
+		{"ignores a received ConfState, stores any ConfState, own storage", "replaceMember", `^rule ResumeAtApplied.*ConfState`},
 		{"a state file, no restore into an empty state", "replaceMember", `^rule ResumeAtApplied.*still behind that snapshot`},
 		{"restores in the background", "installSnapshot", `^rule AckEveryReady.*restores in the background`},
 	} {
