@@ -257,11 +257,13 @@ func (l *slowLog) Write(line []byte) (int, error) {
 
 // leaderOfTwo starts two members, waits until the first one leads and has a lease, and returns it.
 // While cut is true, the members do not hear from each other.
-func leaderOfTwo(t *testing.T, log io.Writer, cut *atomic.Bool) *raft.Node {
+// The leader's clock is ticks.
+func leaderOfTwo(t *testing.T, log io.Writer, cut *atomic.Bool, ticks *atomic.Uint64) *raft.Node {
 	nodes := map[uint64]*raft.Node{}
 	for id := uint64(1); id <= 2; id++ {
-		cfg := &raft.Config{ID: id, Storage: raft.NewMemoryStorage(), LeaseReads: true}
+		cfg := &raft.Config{ID: id, Storage: raft.NewMemoryStorage(), LeaseReads: true, CurrentTick: func() uint64 { return 0 }}
 		if id == 1 {
+			cfg.CurrentTick = ticks.Load
 			cfg.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 		}
 		node, err := raft.StartNode(cfg, []raft.Peer{{ID: 1}, {ID: 2}})
@@ -289,6 +291,7 @@ func leaderOfTwo(t *testing.T, log io.Writer, cut *atomic.Bool) *raft.Node {
 	}
 	leader := nodes[1]
 	for !leader.Status().Lease {
+		ticks.Add(1)
 		leader.Tick()
 		synctest.Wait()
 	}
@@ -298,7 +301,7 @@ func leaderOfTwo(t *testing.T, log io.Writer, cut *atomic.Bool) *raft.Node {
 func TestNodeTransferTimeoutNamesReason(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var cut atomic.Bool
-		leader := leaderOfTwo(t, io.Discard, &cut)
+		leader := leaderOfTwo(t, io.Discard, &cut, new(atomic.Uint64))
 		cut.Store(true)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -356,13 +359,14 @@ func TestNodeLeaseEndsWhileNodeIsBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := &slowLog{}
 		var cut atomic.Bool
-		leader := leaderOfTwo(t, log, &cut)
+		var ticks atomic.Uint64
+		leader := leaderOfTwo(t, log, &cut, &ticks)
 		cut.Store(true)
 		busy := make(chan struct{})
 		log.until.Store(&busy)
 		require.NoError(t, leader.Step(t.Context(), &raftpb.Message{Type: raftpb.MsgAppResp, From: 9, To: 1}), "the response has no effect, but is logged")
 		synctest.Wait()
-		leader.TickN(100)
+		ticks.Add(100)
 		read := make(chan error)
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() {

@@ -234,6 +234,7 @@ func TestSnapshotIsNotAvailableYet(t *testing.T) {
 			s.OnSnapshot = func() (*raftpb.Snapshot, error) { asked++; return nil, err }
 			l.conf.Storage = s
 			l.restart()
+			asked = 0
 			l.become(raft.StateLeader)
 			l.ackAppends(7, 3)
 			for range 3 {

@@ -20,14 +20,15 @@ func (c *rawCluster) suspects() string {
 	return strings.Join(c.reports.logs, "\n")
 }
 
-func TestWatchSuspectsAReplayAfterAReceivedSnapshot(t *testing.T) {
+func TestWatchFindsARestartWithoutAppliedBehindItsSnapshot(t *testing.T) {
+	const want = "ResumeAtApplied: member 3 restarted with a snapshot at index 9 and a log that begins at index 8, but without Config.Applied"
 	noApplied := func(cfg *raft.Config) { cfg.Applied = 0 }
 	for _, tt := range []struct {
 		name, want string
 		adjust     []func(*raft.Config)
 	}{
-		{"no Applied", "member 3 restarted with a snapshot at index 9, but got the entries from index 8 on to apply again", []func(*raft.Config){noApplied}},
-		{"an own storage", "ResumeAtApplied: member 3 restarted without Config.Applied", []func(*raft.Config){noApplied, ownStorage}},
+		{"no Applied", want, []func(*raft.Config){noApplied}},
+		{"an own storage", want, []func(*raft.Config){noApplied, ownStorage}},
 		{"with Applied", "^$", nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -43,7 +44,7 @@ func TestWatchSuspectsAReplayAfterAReceivedSnapshot(t *testing.T) {
 			require.NoError(t, err)
 			c.restart(3, tt.adjust...)
 			c.settle()
-			assert.Regexp(t, tt.want, c.suspects())
+			assert.Regexp(t, tt.want, c.reports.firstError())
 		})
 	}
 }

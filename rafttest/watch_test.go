@@ -291,7 +291,8 @@ func restartCases() []watchCase {
 		{"no Applied, but the caller skips what its snapshot has", correct, func(c *rawCluster) {
 			c.change(raftpb.ConfChangeAddLearnerNode, 3)
 			c.change(raftpb.ConfChangeAddNode, 3)
-			c.members[2].snapshot(6, c.members[2].conf, 1)
+			_, err := c.members[2].disk.CreateSnapshot(6, c.members[2].conf, nil)
+			require.NoError(c.t, err)
 			c.restart(2, applied(0))
 		}},
 		{"a state machine on disk, ahead of its snapshot", correct, func(c *rawCluster) {
@@ -541,14 +542,15 @@ func TestWatchExplainsOnlyFailedTests(t *testing.T) {
 		adjust []func(*raft.Config)
 		want   string
 	}{
-		{false, []func(*raft.Config){noApplied}, "^$"},
-		{true, []func(*raft.Config){noApplied}, "ResumeAtApplied: member 2 restarted with a snapshot at index 4, but got the entries from index 4 on to apply again"},
-		{true, []func(*raft.Config){noApplied, ownStorage}, "ResumeAtApplied: member 2 restarted without Config.Applied, so it was asked to apply its compacted log from index 4 on"},
+		{false, []func(*raft.Config){noApplied, ownStorage}, "^$"},
+		{true, []func(*raft.Config){noApplied}, "^$"},
+		{true, []func(*raft.Config){noApplied, ownStorage}, "ResumeAtApplied: member 2 restarted without Config.Applied, so it was asked to apply its compacted log from index 5 on"},
 		{true, []func(*raft.Config){ownStorage}, "^$"},
 	} {
 		c := newRawCluster(t)
 		c.bootstrap()
-		c.members[2].snapshot(4, c.members[2].conf, 3)
+		c.members[2].snapshot(4, c.members[2].conf, 4)
+		c.propose(1, 1)
 		c.restart(2, tt.adjust...)
 		c.settle()
 		c.reports.failed = tt.failed

@@ -70,6 +70,9 @@ type Observer interface {
 	SlowReads
 	// Resumed gives the applied index at which the member continues.
 	Resumed(applied uint64)
+	// AppliedAmbiguous replaces Resumed if the start fails, because the member has no applied index, and its
+	// compacted log begins before this snapshot.
+	AppliedAmbiguous(snapshot uint64)
 	// Bootstrapped gives the first entries of a new cluster.
 	Bootstrapped(entries []*raftpb.Entry)
 	// Ticked says that the member's clock has advanced.

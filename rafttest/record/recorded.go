@@ -128,8 +128,24 @@ func (r recorded) LastIndex() (uint64, error) {
 }
 
 func (r recorded) Snapshot() (*raftpb.Snapshot, error) {
+	if r.p.startLacksSnapshot() {
+		return nil, raft.ErrSnapshotTemporarilyUnavailable
+	}
 	rec := r.answer(recSnapshot)
 	return rec.snapshot, rec.err
+}
+
+// startLacksSnapshot reports whether the member is starting, and the recording has no snapshot for that. Up
+// to 0.14, a start read none. The member then starts as it did.
+func (p *player) startLacksSnapshot() bool {
+	if !p.calling || p.rn != nil {
+		return false
+	}
+	if p.difference != nil {
+		return p.readRest() == nil && !slices.ContainsFunc(p.rest, func(rec record) bool { return rec.kind == recSnapshot })
+	}
+	rec, err := p.peek()
+	return err == nil && rec.kind != recSnapshot
 }
 
 func (r recorded) IntN(n int) int {

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"log/slog"
 	"math/rand/v2"
 
@@ -97,7 +98,7 @@ func NewGroup(cfg GroupConfig) (*Group, error) {
 	}
 	g.belonging.Init((*world)(g), cfg.Random.Uint64())
 	g.rn, err = raft.NewRawNode(&raft.Config{
-		ID: cfg.Self, Storage: &groupStorage{Group: g.log, group: g}, Applied: from.Index, ElectionTick: ElectionTicks,
+		ID: cfg.Self, Storage: &groupStorage{Group: g.log, group: g}, Applied: cmp.Or(from.Index, first-1), ElectionTick: ElectionTicks,
 		MaxProposalSize: wire.MaxCommand + wire.TagSize, MaxCommittedSizePerReady: applyingLimit(cfg.Many),
 		MaxInflightBytes: mostInFlight, FollowerCommit: true,
 		MaxUncommittedSize: mostUncommitted, Rand: cfg.Random, Logger: cfg.CoreLogger,

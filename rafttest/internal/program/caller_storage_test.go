@@ -175,6 +175,9 @@ func (c *caller) compact() error {
 		return err
 	}
 	index, conf, upTo := c.applied, c.conf, c.applied-5
+	if c.has("skips applied entries") { // or it would need Applied
+		upTo = index
+	}
 	if c.has("compacts beyond the snapshot") {
 		index, upTo = c.applied-1, c.applied
 	}

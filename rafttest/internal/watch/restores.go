@@ -77,20 +77,12 @@ func (m *member) noteReplay() {
 
 // noteReplayBehind is like noteReplay, if the index of the stored snapshot is known. It is 0 if there is none.
 func (m *member) noteReplayBehind(snapshot uint64) {
-	switch first := m.start.first; {
-	case snapshot+1 < first:
-		m.markReplay(m.finding(rule.CompactBehindSnapshot,
-			"restarted with a log that is compacted up to index %d, but without Config.Applied or a snapshot that covers that index", first-1))
-	case snapshot >= first:
-		m.markReplay(m.finding(rule.ResumeAtApplied, "restarted with a snapshot at index %d, but got the entries from index %d on to apply again",
-			snapshot, first))
+	if snapshot+1 >= m.start.first {
+		return
 	}
-}
-
-// markReplay is for a restart whose replay does not begin at the stored snapshot.
-func (m *member) markReplay(f rule.Finding) {
 	if r := m.editRestart(); r != nil {
-		r.Finding = f
+		r.Finding = m.finding(rule.CompactBehindSnapshot,
+			"restarted with a log that is compacted up to index %d, but without Config.Applied or a snapshot that covers that index", m.start.first-1)
 		r.Replays = true
 		r.AssumesSnapshot = false
 	}
