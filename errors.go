@@ -63,17 +63,17 @@ var (
 	// ErrTwoHistories first. Without that error, the loss is this member's own: replace it with an
 	// empty member with a new id. A *DataLossError holds the reason.
 	//
-	// Record this error on disk, and refuse to start the member again: after a leader change, it
+	// Record such a loss on disk, and refuse to start the member again: after a leader change, it
 	// may not notice the same loss. Nor can it notice every loss, so replace a member that has lost
 	// data even without this error.
 	ErrDataLoss = errors.New("raft: data loss")
-	// ErrTwoHistories: the leader's log contradicts an entry that this member has committed. Other
-	// members may have lost their data, and this one may hold the only copy of acknowledged writes.
+	// ErrTwoHistories: the leader's log contradicts an entry that this member has committed, or a term
+	// has two leaders. This member may hold the only copy of acknowledged writes.
 	// Do not replace or wipe it. Keep the data of all members until you have chosen one history. An
 	// error that matches ErrTwoHistories also matches ErrDataLoss.
 	//
-	// Until then, do not restart this member either: the leader's snapshot could overwrite its data
-	// without an error.
+	// The member hands out a last Ready, whose HardState has the mark TwoHistories. Ready returns the
+	// error once that write is acknowledged. With the mark, each start fails: see ClearTwoHistories.
 	ErrTwoHistories = fmt.Errorf("%w: two histories exist", ErrDataLoss)
 )
 
@@ -246,7 +246,7 @@ func (e *DataLossError) Error() string {
 	return fmt.Sprintf("%v: %s; %s", ErrDataLoss, e.Reason, advice)
 }
 
-// Is matches ErrDataLoss. It also matches ErrTwoHistories if the leader's log contradicts this one.
+// Is matches ErrDataLoss. It also matches ErrTwoHistories if a leader's log may contradict this one.
 func (e *DataLossError) Is(target error) bool {
 	return target == ErrDataLoss || target == ErrTwoHistories && strings.HasSuffix(e.Reason, contradicted)
 }

@@ -26,17 +26,6 @@ func localMessageError(m *raftpb.Message) error {
 		"the message was ignored; pass Step only messages that came from Ready.Messages of a member", ErrStepLocalMsg, m.GetType(), m.GetFrom())
 }
 
-// secondLeader rejects a message of another leader in the same term. Two leaders in one term break
-// Election Safety (§5.2), and no member can repair that.
-func (r *raft) secondLeader(m *raftpb.Message) error {
-	err := ignored(m, fmt.Sprintf("two leaders in one term: member %d is already the leader of term %d", r.lead, r.term),
-		"stop all members, keep their data, and check their initial peers and their storage")
-	if m.Type == raftpb.MsgHeartbeat { // log only for heartbeats: they recur, so that is enough
-		r.rivalHeard(m, err)
-	}
-	return err
-}
-
 // impossible panics, because checkMessage should have rejected the message.
 func (r *raft) impossible(m *raftpb.Message) error {
 	panic(fmt.Sprintf("raft: internal error: no handler for %v: %s"+reportBug, m.Type, r.describe()))

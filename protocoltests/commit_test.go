@@ -111,13 +111,10 @@ func TestReplicationLeaderAppendOnly(t *testing.T) {
 		l.receive(m)
 		assert.Equal(t, []uint64{1, 2, 2, 3}, l.terms())
 	}
-	// A leader must reject messages of a second leader in its term, and responses about entries
-	// that are not in its log.
+	// A leader must reject responses about entries that are not in its log.
 	for _, m := range []*raftpb.Message{
-		{Type: raftpb.MsgApp, From: 2, Term: 3, Index: 1, LogTerm: 1, Entries: entries(2, 3)},
-		{Type: raftpb.MsgHeartbeat, From: 2, Term: 3},
-		{Type: raftpb.MsgSnap, From: 2, Term: 3, Snapshot: snapshotOf(2, 9)},
 		{Type: raftpb.MsgAppResp, From: 2, Term: 3, Index: 99},
+		{Type: raftpb.MsgAppResp, From: 2, Term: 3, Index: 99, Reject: true},
 	} {
 		require.ErrorIs(t, l.step(m), raft.ErrMalformed)
 		assert.Equal(t, []uint64{1, 2, 2, 3}, l.terms())

@@ -129,12 +129,11 @@ func TestStallIsNotReportedWithoutCause(t *testing.T) {
 
 func TestStallOfMemberThatRefusesItsLeader(t *testing.T) {
 	for want, m := range map[string]*raftpb.Message{
-		"removed and added again":           {Type: raftpb.MsgApp, From: 2, Epoch: 1},
-		"entry 5 follows entry 0":           {Type: raftpb.MsgApp, From: 2, Entries: entries(5, 1)},
-		"the snapshot's index (0)":          {Type: raftpb.MsgSnap, From: 2},
-		"addressed to member 7":             {Type: raftpb.MsgApp, From: 2, To: 7},
-		"two leaders in one term: member 2": {Type: raftpb.MsgHeartbeat, From: 3},
-		"this member has lost data":         {Type: raftpb.MsgHeartbeat, From: 2, Commit: 9},
+		"removed and added again":   {Type: raftpb.MsgApp, From: 2, Epoch: 1},
+		"entry 5 follows entry 0":   {Type: raftpb.MsgApp, From: 2, Entries: entries(5, 1)},
+		"the snapshot's index (0)":  {Type: raftpb.MsgSnap, From: 2},
+		"addressed to member 7":     {Type: raftpb.MsgApp, From: 2, To: 7},
+		"this member has lost data": {Type: raftpb.MsgHeartbeat, From: 2, Commit: 9},
 	} {
 		t.Run(want, func(t *testing.T) {
 			var log errorLog

@@ -135,7 +135,7 @@ func (d decision) expect(l *testMember, m *raftpb.Message) {
 }
 
 var stepErrors = map[string]error{
-	"local": raft.ErrStepLocalMsg, "malformed": raft.ErrMalformed,
+	"local": raft.ErrStepLocalMsg, "malformed": raft.ErrMalformed, "two histories": raft.ErrTwoHistories,
 	"proposal dropped": raft.ErrProposalDropped, "transfer failed": raft.ErrTransferFailed,
 }
 
@@ -155,7 +155,11 @@ func (d decision) effects(t *testing.T) string {
 	require.Equal(t, err != nil, len(seen) == 1, "an unknown error: %v", err)
 	after := l.Status()
 	seen = append(seen, changes(before, after)...)
-	l.handle()
+	if errors.Is(err, raft.ErrTwoHistories) {
+		l.saveMark()
+	} else {
+		l.handle()
+	}
 	for _, m := range l.newlySent {
 		name := shortName(m.Type)
 		if m.Reject {
@@ -214,7 +218,7 @@ App
   follower, learner            | malformed                  | AppResp!=>2                | log 4, commit 4, AppResp=>2                            | term+1, log 4, commit 4, AppResp=>2
   lone follower, lone learner  | malformed                  | AppResp!=>2                | leader 2, log 4, commit 4, AppResp=>2                  | term+1, leader 2, log 4, commit 4, AppResp=>2
   pre-candidate, candidate     | malformed                  | AppResp!=>2                | follower, leader 2, log 4, commit 4, AppResp=>2        | follower, term+1, leader 2, log 4, commit 4, AppResp=>2
-  leader                       | malformed                  | AppResp!=>2                | malformed                                              | follower, term+1, leader 2, log 6, commit 6, AppResp=>2
+  leader                       | malformed                  | AppResp!=>2                | two histories                                          | follower, term+1, leader 2, log 6, commit 6, AppResp=>2
 AppResp
   follower, learner            | malformed                  | ignored                    | ignored                                                | term+1, leader 0
   lone follower, lone learner  | malformed                  | ignored                    | ignored                                                | term+1
@@ -235,12 +239,12 @@ Snap
   follower, learner            | malformed                  | AppResp!=>2                | log 9, commit 9, AppResp=>2                            | term+1, log 9, commit 9, AppResp=>2
   lone follower, lone learner  | malformed                  | AppResp!=>2                | leader 2, log 9, commit 9, AppResp=>2                  | term+1, leader 2, log 9, commit 9, AppResp=>2
   pre-candidate, candidate     | malformed                  | AppResp!=>2                | follower, leader 2, log 9, commit 9, AppResp=>2        | follower, term+1, leader 2, log 9, commit 9, AppResp=>2
-  leader                       | malformed                  | AppResp!=>2                | malformed                                              | follower, term+1, leader 2, log 9, commit 9, AppResp=>2
+  leader                       | malformed                  | AppResp!=>2                | two histories                                          | follower, term+1, leader 2, log 9, commit 9, AppResp=>2
 Heartbeat
   follower, learner            | malformed                  | AppResp!=>2                | HeartbeatResp=>2                                       | term+1, HeartbeatResp=>2
   lone follower, lone learner  | malformed                  | AppResp!=>2                | leader 2, HeartbeatResp=>2                             | term+1, leader 2, HeartbeatResp=>2
   pre-candidate, candidate     | malformed                  | AppResp!=>2                | follower, leader 2, HeartbeatResp=>2                   | follower, term+1, leader 2, HeartbeatResp=>2
-  leader                       | malformed                  | AppResp!=>2                | malformed                                              | follower, term+1, leader 2, HeartbeatResp=>2
+  leader                       | malformed                  | AppResp!=>2                | two histories                                          | follower, term+1, leader 2, HeartbeatResp=>2
 HeartbeatResp
   follower, learner            | malformed                  | ignored                    | ignored                                                | term+1, leader 0
   lone follower, lone learner  | malformed                  | ignored                    | ignored                                                | term+1

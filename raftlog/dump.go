@@ -205,6 +205,9 @@ func (d *dump) record(r *record, at position) {
 		if hs.CatchUp > 0 {
 			text += fmt.Sprintf(", catch-up %d", hs.CatchUp)
 		}
+		if hs.TwoHistories {
+			text += ", marked for two histories"
+		}
 	case kindInstall, kindSnapshot:
 		m := r.snapshot.Metadata
 		text = fmt.Sprintf("at %d of term %d, %s, %d bytes of data", m.Index, m.Term, describe(m.ConfState), len(r.snapshot.Data))

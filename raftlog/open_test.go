@@ -46,6 +46,23 @@ func TestFormerVersions(t *testing.T) {
 	}
 }
 
+// testdata/marked is a log whose group 1 has the mark of two histories. That of group 2 was cleared.
+func TestStoredMarkOfTwoHistories(t *testing.T) {
+	stored := t.TempDir()
+	require.NoError(t, os.CopyFS(stored, os.DirFS(filepath.Join("testdata", "marked"))))
+	log, err := raftlog.Open(stored, onDisk())
+	require.NoError(t, err)
+	defer log.Close()
+	for group, want := range map[uint64]string{
+		1: "term:3 vote:2 commit:1 catch-up:9 two-histories",
+		2: "term:3 vote:2 commit:1",
+	} {
+		hs, _, err := log.Group(group).InitialState()
+		require.NoError(t, err)
+		require.Equal(t, want, raftpb.DescribeHardState(hs))
+	}
+}
+
 func TestOpenRefuses(t *testing.T) {
 	holder := "this process"
 	if runtime.GOOS == "windows" {

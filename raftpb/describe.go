@@ -72,9 +72,13 @@ func DescribeSnapshot(s *Snapshot) string {
 
 // DescribeHardState describes a hard state: "term:3 vote:1 commit:9".
 func DescribeHardState(hs *HardState) string {
-	return fmt.Sprintf("term:%d vote:%d commit:%d", hs.GetTerm(), hs.GetVote(), hs.GetCommit()) +
+	text := fmt.Sprintf("term:%d vote:%d commit:%d", hs.GetTerm(), hs.GetVote(), hs.GetCommit()) +
 		numberIfSet(" incarnation:", hs.GetIncarnation()) +
 		numberIfSet(" catch-up:", hs.GetCatchUp())
+	if hs.GetTwoHistories() {
+		text += " two-histories"
+	}
+	return text
 }
 
 // DescribeConfState describes a configuration: "voters:[1 2 4] outgoing:[1 2 3] learners:[5]

@@ -379,6 +379,8 @@ func TestMemberThatTheLeaderContradictsIsNotToldToGiveWay(t *testing.T) {
 		c.stop(2)
 		_, err = replica.Recover(c.Dir(3))
 		require.NoError(t, err, "the manual advises this, to keep the member's history")
+		c.Start(3)
+		c.add(3, 4)
 	})
 }
 

@@ -8,13 +8,13 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/raftlog"
+	"github.com/raft/raft/raftpb"
 )
 
-// A member that stops with raft.ErrTwoHistories may hold the only true data. The core does not always notice that
-// again: after a compaction and an election, the others' snapshot would overwrite it without an error. So the member
-// stays down until the operator has chosen a history. It marks that with a file, which the operator can delete.
+// A member that stops with raft.ErrTwoHistories may hold the only true data. The core marks that in the log, and
+// does not start again until the operator has chosen a history, and cleared the mark.
 
-// historyFile lies beside the log. It is empty, so that it needs almost no disk space.
+// historyFile is the mark of earlier versions. It lies beside the log.
 const historyFile = "two-histories"
 
 func (cfg config) memberDir() string { return filepath.Join(cfg.dir, fmt.Sprint(cfg.id)) }
@@ -28,49 +28,45 @@ func (cfg config) fs() raftlog.FS {
 	return cfg.logOptions.FS
 }
 
-// checkHistory fails unless it knows that the file is absent.
-func (n *node) checkHistory() error {
-	names, err := n.fs().List(n.memberDir())
+// checkHistoryFile fails unless it knows that the file is absent.
+func (cfg config) checkHistoryFile() error {
+	names, err := cfg.fs().List(cfg.memberDir())
 	if err != nil {
-		return fmt.Errorf("checking for the file %s: %w", n.historyPath(), err)
+		return fmt.Errorf("checking for the file %s: %w", cfg.historyPath(), err)
 	}
 	if slices.Contains(names, historyFile) {
-		return n.withNextStep(fmt.Errorf("an earlier run stopped with: %w", raft.ErrTwoHistories))
+		return fmt.Errorf("an earlier run has created %s, because it stopped with: %w", cfg.historyPath(), raft.ErrTwoHistories)
 	}
 	return nil
 }
 
-func (n *node) withNextStep(cause error) error {
-	return fmt.Errorf("%w. Member %d may hold the only true data, so it does not start while %s exists: stop all members, "+
-		"copy their directories, and choose a history as in examples/kv/README.md before you delete that file", cause, n.id, n.historyPath())
+func (cfg config) withNextStep(cause error) error {
+	return fmt.Errorf("%w. Member %d may hold the only true data: stop all members, copy their directories, "+
+		"and choose a history as in examples/kv/README.md before you use -clear-two-histories", cause, cfg.id)
 }
 
-// markTwoHistories returns the error with which the member stops. It retries until the file is durable, or the
-// member is closed: as long as the process runs, no service manager starts it again.
-func (n *node) markTwoHistories(cause error) error {
-	for first := true; ; first = false {
-		err := n.createHistoryFile()
-		if err == nil {
-			return n.withNextStep(cause)
-		}
-		err = fmt.Errorf("%w. Do not restart member %d, which may hold the only true data: creating %s, "+
-			"which prevents a restart, failed: %w", cause, n.id, n.historyPath(), err)
-		if first {
-			n.logger.Error("this member has stopped, but cannot record that; retrying", "id", n.id, "err", err)
-		}
-		if sleep(n.closing, retryFull) != nil {
-			return err
-		}
+// clearTwoHistories lets a stopped member start again.
+func clearTwoHistories(cfg config) (err error) {
+	marked := cfg.checkHistoryFile() // first, because openDisk would create a missing directory
+	if marked != nil && !errors.Is(marked, raft.ErrTwoHistories) {
+		return marked
 	}
-}
-
-func (n *node) createHistoryFile() error {
-	file, err := n.fs().Open(n.historyPath(), true)
+	disk, err := openDisk(cfg)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(file.Sync(), file.Close()); err != nil {
-		return err
+	defer func() { err = errors.Join(err, disk.Close()) }()
+	if marked != nil {
+		if err := errors.Join(cfg.fs().Remove(cfg.historyPath()), cfg.fs().SyncDir(cfg.memberDir())); err != nil {
+			return err
+		}
 	}
-	return n.fs().SyncDir(n.memberDir())
+	log := disk.Group(raftGroup)
+	return raft.ClearTwoHistories(log, func(hard *raftpb.HardState) error {
+		var batch raftlog.Batch
+		if err := batch.Save(log, nil, nil, hard); err != nil {
+			return err
+		}
+		return disk.Write(&batch)
+	})
 }

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bytes"
+	"log/slog"
 	"maps"
 	"net"
 	"path/filepath"
@@ -71,7 +73,11 @@ func (b *bubble) hideConflict() {
 func (b *bubble) requireNextStep(err error) {
 	b.t.Helper()
 	require.ErrorIs(b.t, err, raft.ErrTwoHistories)
-	require.ErrorContains(b.t, err, "does not start while "+historyOf3+" exists: stop all members")
+	require.ErrorContains(b.t, err, "may hold the only true data: stop all members")
+}
+
+func (b *bubble) clearMark(id uint64) {
+	require.NoError(b.t, clearTwoHistories(config{id: id, logOptions: raftlog.Options{FS: b.disks[id]}}))
 }
 
 // The choices are those of examples/kv/README.md. TestDataLossThatTheCoreFindsIsRemembered has a member that stays down for good.
@@ -84,13 +90,13 @@ func TestTwoHistoriesStopMemberUntilOperatorChooses(t *testing.T) {
 		{"the true directories", func(b *bubble, h histories) {
 			b.disks = h.right
 			b.start(1, 2)
-			require.NoError(b.t, b.disks[3].Remove(historyOf3))
+			b.clearMark(3)
 			b.start(3)
 			assert.True(b.t, b.has(3, "true"))
 		}, "true", "other"},
 		{"this member and an older copy", func(b *bubble, h histories) {
 			maps.Copy(b.disks, h.older)
-			require.NoError(b.t, b.disks[3].Remove(historyOf3))
+			b.clearMark(3)
 			b.start(1, 3)
 			b.put(3, "later")
 			b.start(2)
@@ -126,67 +132,52 @@ func TestTwoHistoriesStopMemberUntilOperatorChooses(t *testing.T) {
 	}
 }
 
-func TestTwoHistoriesOnFailingDisk(t *testing.T) {
-	for name, tt := range map[string]struct {
-		op   memfs.OpKind
-		file string
-		err  error
-	}{
-		"no space":  {memfs.Create, historyOf3, syscall.ENOSPC},
-		"file sync": {memfs.Sync, historyOf3, syscall.EIO},
-		"name sync": {memfs.SyncDir, "3", syscall.EIO},
-	} {
-		// failToMark returns once member 3 has failed for a while. The disk works again after a call of cure.
-		failToMark := func(b *bubble) (cure func()) {
-			b.diverge()
-			var marks, cured atomic.Bool
-			b.disks[3].Fault = func(op memfs.Op) error {
-				marks.CompareAndSwap(false, op.Name == historyOf3)
-				if op.Kind == tt.op && op.Name == tt.file && marks.Load() && !cured.Load() {
-					return tt.err
-				}
-				return nil
-			}
-			b.start(3)
-			_, err := openDisk(config{id: 3, logOptions: raftlog.Options{FS: b.disks[3]}})
-			require.ErrorIs(b.t, err, raftlog.ErrLocked, "the member has not ended")
-			return func() { cured.Store(true) }
+// failMark makes the disk of member 3 fail from the write of the mark on.
+func (b *bubble) failMark(err error) {
+	var found atomic.Bool
+	b.adjust = func(cfg *config) {
+		cfg.logger = slog.New(slog.NewTextHandler(writerFunc(func(line []byte) {
+			found.CompareAndSwap(false, bytes.Contains(line, []byte("two histories exist")))
+		}), nil))
+	}
+	b.disks[3].Fault = func(op memfs.Op) error {
+		if found.Load() {
+			return err
 		}
-		t.Run(name+", until it works again", func(t *testing.T) {
-			inBubble(t, func(t *testing.T, b *bubble) {
-				cure := failToMark(b)
-				cure()
-				b.requireNextStep(b.node(3).wait())
-				b.disks[3].PowerFailure(nil, 0)
-				b.start(3)
-				require.ErrorContains(t, b.startError(3), "an earlier run")
-			})
-		})
-		t.Run(name+", until the member is closed", func(t *testing.T) {
-			inBubble(t, func(t *testing.T, b *bubble) {
-				failToMark(b)
-				err := b.node(3).Close()
-				require.ErrorIs(t, err, raft.ErrTwoHistories)
-				require.ErrorIs(t, err, tt.err)
-				require.ErrorContains(t, err, "Do not restart member 3")
-			})
-		})
+		return nil
 	}
 }
 
-func TestTwoHistoriesAreFoundAgainAfterCrashBeforeTheFile(t *testing.T) {
+type writerFunc func([]byte)
+
+func (w writerFunc) Write(b []byte) (int, error) {
+	w(b)
+	return len(b), nil
+}
+
+func TestTwoHistoriesAreFoundAgainAfterCrashBeforeTheMark(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bubble) {
 		b.diverge()
-		b.disks[3].Fault = func(op memfs.Op) error {
-			if op.Name == historyOf3 {
-				return memfs.ErrPower
-			}
-			return nil
-		}
-		require.ErrorIs(t, b.startIntoConflict(), memfs.ErrPower)
-		b.disks[3].Fault = nil
+		b.failMark(memfs.ErrPower)
+		require.ErrorContains(t, b.startIntoConflict(), "do not restart this member")
+		b.adjust, b.disks[3].Fault = nil, nil
 		b.disks[3].PowerFailure(nil, 0)
 		b.requireNextStep(b.startIntoConflict())
+	})
+}
+
+func TestHistoryFileOfEarlierVersionStopsMember(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *bubble) {
+		b.startAll()
+		b.stop(3)
+		file, err := b.disks[3].Open(historyOf3, true)
+		require.NoError(t, err)
+		require.NoError(t, file.Close())
+		b.start(3)
+		b.requireNextStep(b.startError(3))
+		b.clearMark(3)
+		b.start(3)
+		assert.True(t, b.has(3, "first"))
 	})
 }
 

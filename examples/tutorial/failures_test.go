@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"io"
 	"log/slog"
 	"math"
 	"path/filepath"
@@ -115,7 +116,7 @@ func TestTwoHistoriesStopMemberUntilOperatorChooses(t *testing.T) {
 					c.stop(1)
 					c.stop(2)
 					c.disks[1], c.disks[2] = true1, true2
-					require.NoError(c, c.disks[3].Remove(c.members[3].dir.join(historyFile)))
+					require.NoError(c, clearTwoHistories(c.members[3].config))
 					require.NoError(c, errors.Join(c.restart(1), c.restart(2), c.restart(3)))
 					c.requireState(3, "true", 1, 2, 3)
 				case "this member":
@@ -129,6 +130,18 @@ func TestTwoHistoriesStopMemberUntilOperatorChooses(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestHistoryFileOfEarlierVersionStopsMember(t *testing.T) {
+	withCluster(t, variant{}, func(c *cluster) {
+		c.mustWrite(3, "key", "true")
+		c.stop(3)
+		require.NoError(c, c.members[3].dir.write(historyFile, func(io.Writer) error { return nil }))
+		require.ErrorIs(c, c.restart(3), raft.ErrTwoHistories)
+		require.NoError(c, clearTwoHistories(c.members[3].config))
+		require.NoError(c, c.restart(3))
+		c.requireState(3, "true", 1, 2, 3)
+	})
 }
 
 func TestOtherFailuresAllowRestart(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/raft/raft"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftpb"
 )
@@ -102,6 +103,26 @@ func TestBackupDamaged(t *testing.T) {
 	boom := errors.New("the disk is broken")
 	_, err := CheckBackup(io.MultiReader(bytes.NewReader(good[:20]), iotest.ErrReader(boom)))
 	require.ErrorIs(t, err, boom)
+}
+
+// A member that has found two histories does not start again. A restore of its directory does.
+func TestRestoreClearsMarkOfTwoHistories(t *testing.T) {
+	m := newMachine(t)
+	m.save(confChange(0, Member{ID: 1, URL: "http://one"}), put(0, "a", "1"))
+	hard, _, err := m.st.InitialState()
+	require.NoError(t, err)
+	hard.TwoHistories = true
+	require.NoError(t, m.st.Save(raft.Ready{HardState: hard, MustSync: true}))
+	_, err = raft.NewRawNode(&raft.Config{ID: 1, Storage: m.st})
+	require.ErrorIs(t, err, raft.ErrTwoHistories)
+
+	state := must.Do(Replay(m.st, 1))
+	defer state.Close()
+	out := newMachine(t)
+	restored := must.Do(Restore(out.st, state, nine))
+	require.Equal(t, "1@2", out.value("a"))
+	_, err = raft.NewRawNode(&raft.Config{ID: nine.ID, Storage: out.st, Applied: restored.Metadata.Index})
+	require.NoError(t, err)
 }
 
 // Replay must also apply the entries after the member's commit index, because the cluster may have

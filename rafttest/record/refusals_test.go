@@ -102,14 +102,13 @@ func (r *refuser) refuseAsFollower() {
 	n, _ := r.start(voters(1, 2))
 	require.NoError(r.t, n.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, To: 1, Term: 1, Epoch: 2}))
 	require.ErrorIs(r.t, n.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, To: 1, Term: 1, Epoch: 1}), raft.ErrMalformed)
-	require.ErrorIs(r.t, n.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 3, To: 1, Term: 1}), raft.ErrMalformed)
+	require.ErrorIs(r.t, n.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 3, To: 1, Term: 1}), raft.ErrTwoHistories)
 }
 
 func (r *refuser) refuseAsLeader() {
 	n, settle := r.start(voters(1))
 	require.NoError(r.t, n.Campaign())
 	settle()
-	require.ErrorIs(r.t, n.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, To: 1, Term: 2}), raft.ErrMalformed)
 	require.ErrorIs(r.t, n.TransferLeader(7), raft.ErrTransferFailed)
 	require.ErrorIs(r.t, n.AckApply(99), raft.ErrAck)
 }
@@ -122,12 +121,19 @@ func (r *refuser) loseData() {
 	n, _ := r.start(voters(1, 2))
 	err := n.Step(&raftpb.Message{Type: raftpb.MsgApp, From: 2, To: 1, Term: 3, LogTerm: 2, Index: 5})
 	require.ErrorIs(r.t, err, raft.ErrDataLoss)
+	rd, err := n.Ready()
+	require.NoError(r.t, err)
+	require.True(r.t, rd.HardState.TwoHistories)
+	n.Advance()
 	_, err = n.Ready()
 	require.ErrorIs(r.t, err, raft.ErrDataLoss)
+
+	s.SetHardState(rd.HardState)
+	r.refuseStart(&raft.Config{ID: 1, Storage: s}, raft.ErrTwoHistories)
 }
 
 // Each file was recorded by the function refusals, in the release that its name gives. Releases 0.4
-// to 0.8 record the same bytes.
+// to 0.8 record the same bytes. These releases handed out no mark of two histories, so their last input differs.
 func TestReplayOfErrorsOfEachRelease(t *testing.T) {
 	present, err := record.Replay(bytes.NewReader(refusals(t)), nil)
 	require.NoError(t, err)
@@ -136,8 +142,10 @@ func TestReplayOfErrorsOfEachRelease(t *testing.T) {
 			file, err := os.ReadFile(filepath.Join("testdata", "former", "refusals-"+release+".raftrec"))
 			require.NoError(t, err)
 			res, err := record.Replay(bytes.NewReader(file), nil)
-			require.NoError(t, err)
-			require.Equal(t, present.Lives, res.Lives)
+			require.ErrorContains(t, err, "the Ready differs")
+			require.Equal(t, present.Lives-1, res.Lives, "all but the start with the mark")
+			tr, _ := record.Trace(bytes.NewReader(file)) // with the same error
+			require.Nil(t, tr.Violation)
 		})
 	}
 }
@@ -178,4 +186,21 @@ func TestReplayOfRewordedErrorsInReadys(t *testing.T) {
 		require.NoError(t, err)
 		require.Nil(t, tr.Violation)
 	}
+}
+
+// Release 0.14 has recorded a start without Applied on a compacted log, and ten ticks. It read no snapshot.
+func TestReplayOfStartThatReadNoSnapshot(t *testing.T) {
+	file, err := os.ReadFile(filepath.Join("testdata", "former", "compacted-0.14.raftrec"))
+	require.NoError(t, err)
+	_, err = record.Replay(bytes.NewReader(file), func(s record.Step) { require.NoError(t, s.Err) })
+	require.NoError(t, err)
+
+	r := &refuser{t: t}
+	s := raft.NewMemoryStorage()
+	require.NoError(t, s.Save(snapshotAt(2, voters(1)), []*raftpb.Entry{{Index: 3, Term: 1}}, nil))
+	_, err = s.CreateSnapshot(3, nil, nil)
+	require.NoError(t, err)
+	r.refuseStart(&raft.Config{ID: 1, Storage: s}, raft.ErrConfig)
+	_, err = record.Replay(&r.file, func(s record.Step) { require.ErrorIs(t, s.Err, raft.ErrConfig) })
+	require.NoError(t, err)
 }

@@ -133,9 +133,15 @@ func TestRecipeTwoHistories(t *testing.T) {
 			three.restart()
 			d.tick(30)
 			require.ErrorIs(t, three.err, raft.ErrTwoHistories)
+			three.reboot()
+			_, err := raft.NewRawNode(&raft.Config{ID: 3, Storage: three.group})
+			require.ErrorIs(t, err, raft.ErrTwoHistories)
 			switch choice {
 			case "true data":
 				one.fs, two.fs = true1, true2
+				one.restart()
+				two.restart()
+				require.NoError(t, raft.ClearTwoHistories(three.group, func(hard *raftpb.HardState) error { return three.save(nil, nil, hard) }))
 				three.restart()
 				d.requireDurable("ab", 1, 2, 3)
 			case "the leader":

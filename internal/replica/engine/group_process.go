@@ -34,6 +34,9 @@ func (g *Group) process() error {
 		if err != nil {
 			return err
 		}
+		if rd.HardState.GetTwoHistories() {
+			return g.twoHistoriesError()
+		}
 		if rd.SoftState != nil {
 			g.leadChanged(rd.SoftState)
 		}

@@ -34,6 +34,14 @@ func mustBeStored(g *Group, err error) bool {
 	return errors.Is(err, raft.ErrDataLoss) && g.log.Err() == nil
 }
 
+// twoHistoriesError ends package raft without storing its mark, and returns its error. The host stores every loss in
+// one place, which Recover clears, and which also keeps the last release from starting.
+func (g *Group) twoHistoriesError() error {
+	g.rn.Advance()
+	_, err := g.rn.Ready()
+	return err
+}
+
 func (e *Engine) halt(g *Group, why error) {
 	if !g.in(modeHalted) {
 		e.losses.groups[g] = why
