@@ -35,6 +35,9 @@ var (
 	// commands with it: use another member. Add returns it for a new member whose state differs, and Restore for a
 	// backup of a diverged member.
 	ErrDiverged = engine.ErrDiverged
+	// ErrSplit: [Recover] was called on a member of this cluster, which has then run as a cluster of its own. This one
+	// refuses commands, reads and restores until that member is removed. See Status.Split.
+	ErrSplit = engine.ErrSplit
 	// ErrLastCopy: [Member.Remove] or [Host.Remove] has refused to give up what may be the last intact copy of the
 	// state. [Force] overrides that.
 	ErrLastCopy = engine.ErrLastCopy

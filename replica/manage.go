@@ -49,6 +49,7 @@ type ChangeOption int
 //   - A working majority must remain. A voter counts as down if it has announced a planned stop ("raftctl
 //     ok-to-stop"). If a forced change leaves too few voters, the cluster is unavailable until enough are back.
 //   - A removal must leave an intact state: see [Member.Remove].
+//   - A member that was recovered must have stopped before it is removed: see [ErrSplit].
 //
 // For [Host.Remove], it turns off the check of why the group has stopped. For [Recover] and [RecoverBefore], it turns
 // off the search for running members.

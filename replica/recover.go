@@ -32,8 +32,8 @@ type Recovery struct {
 // waits up to 5 s for that, and misses members that are unreachable or need Config.Dial. If the process is no member,
 // such as a proxy, pass [Force].
 //
-// The old members can never come back, because the recovered member refuses their connections. While they keep
-// trying to connect, both sides report that in Status.Split.
+// The old members can never come back, because the recovered member refuses their connections. Once they have
+// met it, they refuse calls with [ErrSplit], and both sides report that in Status.Split.
 //
 // Recover also accepts a directory that Open rejects because it was found to be an outdated copy. It rejects a
 // directory whose state is marked as corrupt, with an error that matches raft.ErrDataLoss.

@@ -1,7 +1,6 @@
 package replica_test
 
 import (
-	"context"
 	"fmt"
 	"sync"
 	"testing"
@@ -102,7 +101,7 @@ func TestRecoverWithOneMember(t *testing.T) {
 			c.Start(2)
 			c.add(2, 51)
 			c.Start(1) // member 2 refuses its connections
-			require.ErrorIs(t, c.Member(1).Read(within(t, 300*time.Millisecond), func(Counters) {}), context.DeadlineExceeded)
+			require.ErrorIs(t, c.Member(1).Read(within(t, 300*time.Millisecond), func(Counters) {}), replica.ErrSplit)
 			address := c.join(4, func(cfg *replica.Config) { delete(cfg.Members, 1); delete(cfg.Members, 3) })
 			require.NoError(t, c.Member(2).Add(ctx, 4, address))
 			c.add(4, 52)

@@ -198,17 +198,16 @@ func TestGuideForTwoClusters(t *testing.T) {
 		` + block(recoverBlock) + block(rejoinBlock) + `visits 10.0.0.4 100 102
 		boot 10.0.0.2; boot 10.0.0.3
 		until raftctl status --url $(urls 10.0.0.1) | grep 'Two clusters exist'; do sleep 0.1; done
-		visits 10.0.0.2 1 3
+		until raftctl status --url $(urls 10.0.0.2) | grep 'refuses reads and commands'; do sleep 0.1; done
 
 		hosts 10.0.0.1 10.0.0.2 10.0.0.3 10.0.0.4 10.0.0.5; . ./cluster.sh
 		refused ` + quote(rejoinBlock) + `; refused ` + quote(replaceBlock) + `
-		[ -z "$(find "$MACHINES" -name '*.aside-*')" ]; visits 10.0.0.2 0 3; visits 10.0.0.4 0 102
+		[ -z "$(find "$MACHINES" -name '*.aside-*')" ]; visits 10.0.0.4 0 102
 
 		for host in 10.0.0.1 10.0.0.4 10.0.0.5; do unit $host stop; done
-		raftctl ok-to-replace 10.0.0.1:$PORT --wait 1m
 		if IMPATIENT=1 set_aside 10.0.0.1; then false; fi; [ ! -e "$MACHINES/10.0.0.1/pid" ]
 		raftctl members remove 10.0.0.1:$PORT
-		` + block(rejoinBlock, "10.0.0.1", "10.0.0.2") + "voters 5; visits 10.0.0.1 0 3; visits 10.0.0.4 0 3; visits 10.0.0.5 0 3")
+		` + block(rejoinBlock, "10.0.0.1", "10.0.0.2") + "voters 5; visits 10.0.0.1 0 2; visits 10.0.0.4 0 2; visits 10.0.0.5 0 2")
 }
 
 // The operator overlooks that HOSTS must include the survivor. Three empty servers that list only each other would not find it.

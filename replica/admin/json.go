@@ -217,7 +217,8 @@ type Change struct {
 	ID      ID     `json:"id,omitempty"`
 	Address string `json:"address,omitempty"`
 	// NonVoter and Force are options for the membership change. NonVoter makes the member a non-voter. Force turns off
-	// the checks that a working majority and an intact state remain. See replica.NonVoter and replica.Force.
+	// the checks that a working majority and an intact state remain, and that a recovered member has stopped. See
+	// replica.NonVoter and replica.Force.
 	NonVoter bool `json:"non_voter,omitempty"`
 	Force    bool `json:"force,omitempty"`
 }

@@ -96,9 +96,14 @@ func (s *State) Silent() []uint64 {
 	})
 }
 
-// Split describes the two clusters if this member has just met the other side of a recovery. Otherwise it returns "".
+// Split describes the two clusters if this member has just met the other side of a recovery, or IsSplit. Otherwise it
+// returns "".
 func (s *State) Split() string {
 	switch others := s.otherSide(); {
+	case len(s.splitBy()) > 0:
+		id := ids(s.splitBy())[0]
+		return fmt.Sprintf("two clusters exist: member %d was recovered, and has run a separate cluster, so this one refuses "+
+			"reads and commands. %s. If you keep this cluster, then remove member %[1]d from it", id, splitAdvice)
 	case len(others) == 0:
 		return ""
 	case s.recovery.own:

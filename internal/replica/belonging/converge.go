@@ -99,6 +99,10 @@ func (s *State) addApplicant() (proposed bool) {
 		if m.knows(r.id) || !s.hasRoomFor(r) || !s.isThere(r) {
 			continue
 		}
+		if s.IsSplit() { // it might replace the recovered member, and so choose a history in the operator's stead
+			s.obstruct(r, s.Split())
+			continue
+		}
 		there := membersAt(m.Addresses, r.address)
 		if i := slices.IndexFunc(there, m.isJoiner); i >= 0 || len(there) > 1 {
 			gone := there[max(i, 0)]
@@ -141,7 +145,7 @@ func (s *State) predecessor(there []uint64) uint64 {
 // removeDisplaced removes a member for which no address has been left for displacedTicks ticks.
 func (s *State) removeDisplaced() (proposed bool) {
 	id := s.surplus()
-	if id == 0 || s.ticksAsSurplus(id) < displacedTicks {
+	if id == 0 || s.IsSplit() || s.ticksAsSurplus(id) < displacedTicks {
 		return false
 	}
 	return s.remove(id, id, "removing a member that no longer has an address in Config.Peers: "+

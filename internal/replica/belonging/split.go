@@ -2,13 +2,15 @@ package belonging
 
 import (
 	"log/slog"
+	"maps"
 	"slices"
 
 	"github.com/raft/raft/internal/replica/wire"
 )
 
 // Recover makes a second cluster if the former members come back. Each side may then answer commands that the other
-// lacks, and only a person can decide which history to keep. So both sides go on, and say so for as long as they meet.
+// lacks, and only a person can decide which history to keep. The recovered side goes on, because an old server that
+// boots must not stop it, and says so for as long as they meet. The former side stops answering (split_marks.go).
 
 // recovery is what a member knows of a recovery, on either side.
 type recovery struct {
@@ -20,14 +22,20 @@ type recovery struct {
 	expelled IDs              // the members that Recover has removed
 	// met holds the tick of the last contact with each host of the other side.
 	met map[uint64]uint64
+	// splitBy is Record.SplitBy. unstored is set while no write has its latest change.
+	splitBy  map[uint64]uint64
+	unstored bool
 }
 
 // recoveryIn returns the recovery that a record describes, or nil.
 func recoveryIn(r *Record, self uint64) *recovery {
-	if !r.Recovered && len(r.Expelled) == 0 {
+	own := r.Recovered || len(r.Expelled) > 0
+	if !own && len(r.SplitBy) == 0 {
 		return nil
+	} else if !own {
+		return &recovery{splitBy: maps.Clone(r.SplitBy)}
 	}
-	found := &recovery{own: true, former: r.Former, formers: r.Formers, expelled: r.Expelled}
+	found := &recovery{own: true, former: r.Former, formers: r.Formers, expelled: r.Expelled, splitBy: maps.Clone(r.SplitBy)}
 	if r.Recovered {
 		found.address = r.Founders[self]
 	}
@@ -59,7 +67,7 @@ func (s *State) otherSide() []uint64 {
 
 // met notes a contact with a host of the other side. recovered says that this member is the recovered one.
 func (s *State) met(host uint64, recovered bool) {
-	if !recovered && !s.isMember(host) {
+	if !recovered && (!s.isMember(host) || s.world.Members().isSpent(host)) {
 		return
 	}
 	if !recovered && s.isHalfAdded() && s.isLongLeaderless() {
@@ -78,6 +86,9 @@ func (s *State) met(host uint64, recovered bool) {
 	if !known {
 		s.log(slog.LevelError, "split brain detected: a recovered cluster and members of the original "+
 			"cluster are both running", "why", s.Split())
+	}
+	if !recovered {
+		s.markMet(host)
 	}
 }
 

@@ -103,7 +103,7 @@ func TestEachEventInEachPhase(t *testing.T) {
 		{"a peer rejects it", is(Rejected{By: 2, Address: "a:2", Why: why}), phases{asking: "End >Ended", founding: "End >Ended", joining: "End >Ended"}},
 		{"a candidate rejects it", is(Rejected{By: 3, Address: "a:3", Why: why}), phases{member: "Log", leaving: "Log"}},
 		{"a claim", func(w *testWorld) Event { w.claim = w.claim.Repeated(why, 0); w.now += graceTicks; return Claimed{} }, phases{}},
-		{"it meets a recovered member", is(Met{Host: 2}), phases{member: "Log", leaving: "Log"}},
+		{"it meets a recovered member", is(Met{Host: 2}), phases{member: "Log Send Store Wake", leaving: "Log Send Store Wake"}},
 		{"a member is missed", is(Missed{Host: 3}), phases{member: "Send", leaving: "Send"}},
 		{"a candidate has caught up", is(CaughtUp{Candidate: 3}), phases{member: "Propose"}},
 		{"a step is declined", is(Declined{For: 3, Why: why}), phases{member: "Log", leaving: "Log"}},

@@ -41,13 +41,14 @@ func isOwnKind(k wire.Kind) bool {
 		k == wire.FrameWelcome ||
 		k == wire.FrameAddMe ||
 		k == wire.FrameRemoved ||
-		k == wire.FrameRecovered
+		k == wire.FrameRecovered ||
+		k == wire.FrameSplit
 }
 
 // IsRoutine reports whether a frame counts, and is of no concern to this package. Any other frame is an event.
 func (s *State) IsRoutine(f *wire.Frame) bool {
 	trusted := s.cluster != 0 && f.Cluster == s.cluster && f.Known
-	if !trusted || isOwnKind(f.Kind) || !s.TakesPart() {
+	if !trusted || isOwnKind(f.Kind) || !s.TakesPart() || s.IsSplit() {
 		return false
 	}
 	_, heard := s.world.LastHeard(f.From)
@@ -129,6 +130,8 @@ func (s *State) doubt(f *wire.Frame) {
 		s.storeDirs(f.From, map[uint64]string{f.From: f.Remote.DirID})
 	case f.Kind == wire.FrameRecovered:
 		s.met(f.From, false)
+	case f.Kind == wire.FrameSplit:
+		s.mark(f.Numbers.Two())
 	case s.cluster == 0 && f.Cluster != 0:
 		s.askBack(f.From) // its welcome brings the id
 	}

@@ -91,12 +91,12 @@ func NewGroup(cfg GroupConfig) (*Group, error) {
 		retention: retention{begin: cut{index: first - 1}, state: from.Size},
 		verifying: newVerifying(&cfg, last),
 	}
-	g.publishAnswers()
 	g.health.Applied(from.Index, from.Index, 0)
 	if r, _ := ReadRecord(cfg.Log); r != nil { // Engine.Admit reports an error
 		g.publishCluster(r.Cluster)
 	}
 	g.belonging.Init((*world)(g), cfg.Random.Uint64())
+	g.publishAnswers()
 	g.rn, err = raft.NewRawNode(&raft.Config{
 		ID: cfg.Self, Storage: &groupStorage{Group: g.log, group: g}, Applied: cmp.Or(from.Index, first-1), ElectionTick: ElectionTicks,
 		MaxProposalSize: wire.MaxCommand + wire.TagSize, MaxCommittedSizePerReady: applyingLimit(cfg.Many),

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -173,4 +174,14 @@ func TestKindOfCopy(t *testing.T) {
 		v := g.facts()
 		assert.Equal(t, tt.want, g.copyOf(v, v.Member(2)), name)
 	}
+}
+
+// A follower of 0.14 knows nothing of a split, and would acknowledge the command.
+func TestLeaderOfAFormerClusterTakesNoForwardedCommand(t *testing.T) {
+	g := newRetainingLeader(t).g
+	proposal := &raftpb.Message{From: 2, Entries: []*raftpb.Entry{{}}}
+	require.NoError(t, g.judgeForwarded(proposal))
+	g.engine.cfg.Tick = time.Second
+	g.engine.MetAfterRecovery(3, false)
+	require.Equal(t, tryAgain, g.judgeForwarded(proposal))
 }

@@ -1,15 +1,14 @@
 package engine
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/raft/raft/internal/replica/comparison"
 )
 
-// A member whose state is known to be wrong gives its program no answers. It goes on voting and applying, and serves
-// operators. The engine fails the commands and reads that it holds. The runner asks Group.Refusal before it shows the
-// state or a result, which covers local reads and the calls that have left the engine.
+// A member whose state is known to be wrong, or whose cluster a recovery has split, gives its program no answers. It goes
+// on voting and applying, and serves operators. The engine fails the commands and reads that it holds. The runner asks
+// Group.Refusal before it shows the state or a result, which covers local reads and the calls that have left the engine.
 
 const repairAdvice = "see https://github.com/raft/raft/blob/main/docs/operate/backups.md#repair-a-diverged-member"
 
@@ -36,6 +35,9 @@ func AllowsDiverged(ctx any) bool {
 
 // refusal returns why this member gives no answers, or nil. Each cause must always be the same value.
 func (g *Group) refusal() error {
+	if g.belonging.IsSplit() {
+		return errFormerSide
+	}
 	switch g.verifying.own().Verdict {
 	case comparison.Undecided:
 		return nil
@@ -47,7 +49,7 @@ func (g *Group) refusal() error {
 
 // refusalFor returns why, unless the caller with this context is exempt from it.
 func refusalFor(ctx any, why error) error {
-	if why != nil && errors.Is(why, ErrDiverged) && AllowsDiverged(ctx) {
+	if why != nil && AllowsDiverged(ctx) {
 		return nil
 	}
 	return why
@@ -55,6 +57,9 @@ func refusalFor(ctx any, why error) error {
 
 // isRefused reports whether a call fails for the present refusal.
 func (g *Group) isRefused(c *Call) bool {
+	if (c.Kind == CallCommand || c.Kind == CallPiece) && g.belonging.IsSplit() {
+		return true // no write helps to choose a history, and each may be lost with this one
+	}
 	return !isOfOperator(c) && refusalFor(c.Context, g.refusal()) != nil
 }
 
