@@ -241,3 +241,16 @@ func serveStatuses(t *testing.T, all ...*admin.Status) string {
 		_ = json.NewEncoder(w).Encode(st)
 	}))
 }
+
+// The status has shown no fault, but the leader knows better.
+func TestRemoveReportsTheLeadersRefusalAsItsOwn(t *testing.T) {
+	url := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			w.WriteHeader(http.StatusConflict)
+			_ = json.NewEncoder(w).Encode(admin.Error{Code: admin.CodeLastCopy, Message: "it may be the last"})
+		} else {
+			_ = json.NewEncoder(w).Encode(statusOf("up up up", func(st *admin.Status) { st.Level = admin.OK }))
+		}
+	}))
+	user{t: t}.expect(cli.ExitWarning, "members remove 2 --url "+url, "may be the last")
+}

@@ -3,6 +3,7 @@ package admin_test
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -174,5 +175,17 @@ func FuzzID(f *testing.F) {
 		require.Equal(t, fmt.Sprintf(`"%d"`, id), string(text))
 		require.NoError(t, json.Unmarshal(text, &again))
 		require.Equal(t, id, again)
+	})
+}
+
+func TestRouteKeepsTheLastIntactState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		c.do(1)
+		c.Member(2).ReportFlaw(io.ErrUnexpectedEOF)
+		c.Member(3).ReportFlaw(io.ErrUnexpectedEOF)
+		refusal := decode[admin.Error](t, c.on(2).send(http.MethodPost, "remove", `{"member": "1"}`), http.StatusConflict)
+		require.Equal(t, admin.CodeLastCopy, refusal.Code)
+		c.on(2).post("remove", admin.Change{Member: "1", Force: true})
 	})
 }
