@@ -132,7 +132,7 @@ func TestRawSnapshotNeedsItsOwnCall(t *testing.T) {
 			{input: `{"visits": 7}`, visits: 7},
 			{input: backup, isBackup: true, visits: 1},
 			{input: "", rawReason: "the file is empty"},
-			{input: "garbage", rawReason: "failed to restore this raw snapshot"},
+			{input: "garbage", rawReason: "rejected it as a raw snapshot"},
 			{input: backup[:len(backup)-1], rawReason: "the backup is corrupt"},
 		} {
 			before := c.visits(1)

@@ -107,7 +107,8 @@ func (m *Member) checkBackup(ctx context.Context, r io.Reader, spool *snapshot.S
 	case err == nil || m.whyStopped(ctx) != nil:
 		return time.Since(began), m.whyStopped(ctx)
 	case about == nil:
-		return 0, fmt.Errorf("the state machine failed to restore this raw snapshot (if it is compressed, unpack it): %w", err)
+		return 0, fmt.Errorf("the input is not a backup, and the state machine also rejected it as a raw snapshot "+
+			"(if the input is compressed, unpack it): %w", err)
 	default:
 		return 0, fmt.Errorf("the state machine failed to restore the state in this backup: %w", err)
 	}
