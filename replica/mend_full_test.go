@@ -335,10 +335,7 @@ func TestMendWhoseRestoreLacksDiskSpaceKeepsItsVote(t *testing.T) {
 			c.flaw(1)
 			c.report(2, 3)
 			c.fillLogs(2, 3)
-			for _, id := range []uint64{2, 3} {
-				m := c.machines[id]
-				m.with(func() { m.restoreErr = syscall.ENOSPC })
-			}
+			c.failRestores(syscall.ENOSPC, 2, 3)
 			c.Member(1).ReportFlaw(nil)
 			time.Sleep(10 * time.Second)
 			for _, id := range []uint64{2, 3} {

@@ -28,12 +28,7 @@ func (c *rotCluster) flaw(ids ...uint64) {
 	synctest.Wait()
 }
 
-func (c *rotCluster) failRepairs(ids ...uint64) {
-	for _, id := range ids {
-		m := c.machines[id]
-		m.with(func() { m.restoreErr = errRot })
-	}
-}
+func (c *rotCluster) failRepairs(ids ...uint64) { c.failRestores(errRot, ids...) }
 
 // cure ends the flaws, and lets repairs succeed.
 func (c *rotCluster) cure() {

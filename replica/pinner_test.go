@@ -25,7 +25,8 @@ const pinnedSize = 64 * kib
 // pinning is a Pinner whose Restore and Sync take time, so that entries queue up behind them.
 type pinning struct {
 	paddedOnDisk
-	syncFails atomic.Bool
+	syncFails  atomic.Bool
+	restoreErr atomic.Pointer[error]
 }
 
 func (p *pinning) Pin() (io.ReaderAt, int64, func()) {
@@ -36,6 +37,9 @@ func (p *pinning) Pin() (io.ReaderAt, int64, func()) {
 
 func (p *pinning) Restore(r io.Reader) error {
 	time.Sleep(100 * time.Millisecond)
+	if err := p.restoreErr.Load(); err != nil {
+		return *err
+	}
 	return p.padded.Restore(r)
 }
 

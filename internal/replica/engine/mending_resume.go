@@ -1,9 +1,6 @@
 package engine
 
-import (
-	"github.com/raft/raft"
-	"github.com/raft/raft/raftlog"
-)
+import "github.com/raft/raft/raftlog"
 
 // If no member can give a good state, a replica.Resumer tries its own again.
 
@@ -12,21 +9,22 @@ import (
 type Resumption struct {
 	Log  *raftlog.Group
 	Last uint64
+	// From is the snapshot to restore first, or nil. With a snapshot, the answer is Engine.Mended or Engine.StateDamaged.
+	From *SnapshotInfo
 }
 
 // resumeTicks lie between two attempts.
 const resumeTicks = 10 * ElectionTicks
 
 func (w *mendWork) mayResume(n *node, s *snapshots) bool {
-	idle := w.donor == raft.None && s.fetching == nil && !s.saving
 	due := w.damage.Resumable && w.triedStoring && n.engine.now >= w.resumeAt
-	return idle && due && !w.mayFindDonor(n)
+	return w.isIdle(s) && due && !w.mayFindDonor(n)
 }
 
-func (w *mendWork) resume(n *node) {
+func (w *mendWork) resume(n *node, from *SnapshotInfo) {
 	w.resuming = true
 	w.upTo = n.applying.index
-	n.engine.out.Tasks = append(n.engine.out.Tasks, Task{Group: n.group, Resume: &Resumption{Log: n.log, Last: w.upTo}})
+	n.engine.out.Tasks = append(n.engine.out.Tasks, Task{Group: n.group, Resume: &Resumption{Log: n.log, Last: w.upTo, From: from}})
 }
 
 // Resumed is called when the machine's own state durably includes an index.

@@ -112,8 +112,9 @@ type Task struct {
 	Assemble *Assembly
 	// Reserve, unless it is nil, is the number of bytes to reserve on the disk for a restore. It is a task of its own.
 	Reserve *int64
-	// Mends: Restore replaces a damaged state. The runner then calls Engine.Mended or Engine.StateDamaged.
-	Mends bool
+	// Mends is the damage that Restore repairs, or nil. The runner then calls Engine.Mended or Engine.StateDamaged.
+	// If it has reported other damage meanwhile, it discards the task.
+	Mends *Damage
 	// Resume has a task of its own.
 	Resume *Resumption
 }

@@ -170,10 +170,10 @@ func (s *snapshots) endShedding(n *node, saved *SnapshotInfo, err error) (shed b
 	return whole != nil
 }
 
-// takeUninstalled returns FetchSnapshot.Discard.
+// takeUninstalled returns FetchSnapshot.Discard. The file of a damaged member may be the last intact copy.
 func (s *snapshots) takeUninstalled(n *node) *SnapshotInfo {
 	info := s.received
-	if s.frugal == nil || info == nil || info.Index <= n.rn.BasicStatus().Commit {
+	if s.frugal == nil || info == nil || n.mending.discards() || info.Index <= n.rn.BasicStatus().Commit {
 		return nil
 	}
 	s.received = nil

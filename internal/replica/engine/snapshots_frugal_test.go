@@ -27,11 +27,11 @@ func TestFrugalFetchDiscardsOnlyAUselessFile(t *testing.T) {
 		corrupt          bool
 		fetches, deletes bool
 	}{
-		"received, but not installed":    {received, 50, plenty, false, true, true},
-		"received, and committed":        {received, 3, plenty, false, true, false},
-		"kept, and about to be shed":     {kept, 3, little, false, false, false},
-		"kept by a corrupt member":       {kept, 3, plenty, true, true, false},
-		"in the way of a corrupt member": {kept, 3, little, true, true, true},
+		"received, but not installed":  {received, 50, plenty, false, true, true},
+		"received, and committed":      {received, 3, plenty, false, true, false},
+		"kept, and about to be shed":   {kept, 3, little, false, false, false},
+		"kept by a corrupt member":     {kept, 3, little, true, true, false},
+		"received by a corrupt member": {received, 50, little, true, true, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := servingFollower(t)

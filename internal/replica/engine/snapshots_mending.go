@@ -82,16 +82,3 @@ func (s *snapshots) keepGood(n *node, info *SnapshotInfo) {
 
 // resumedAt is called when a damaged machine goes on with its own state, which includes an index.
 func (s *snapshots) resumedAt(index uint64) { s.stateAt = index }
-
-// inTheWay returns a file of a damaged replica.Pinner whose room the good snapshot needs, or nil. Such a member cannot shed it.
-func (s *snapshots) inTheWay(n *node) *SnapshotInfo {
-	if s.frugal == nil || !n.mending.discards() {
-		return nil
-	}
-	for _, info := range s.kept {
-		if !info.Stateless && !info.Pinned && n.engine.hasLess(littleRoom+info.Size) {
-			return info
-		}
-	}
-	return nil
-}

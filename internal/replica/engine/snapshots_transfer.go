@@ -98,7 +98,7 @@ func (s *snapshots) fetch(n *node, f *wire.Frame) (begun bool) {
 		Cluster: n.target().Cluster,
 		From:    f.From,
 		Info:    s.fetching,
-		Discard: cmp.Or(s.takeUninstalled(n), s.inTheWay(n)),
+		Discard: s.takeUninstalled(n),
 	})
 	return true
 }

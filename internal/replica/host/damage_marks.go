@@ -50,6 +50,12 @@ func (m marks) read(kind string) (cause, err error) {
 	return errors.New(cmp.Or(string(bytes.Trim(line, "\x00")), "the corruption was detected before the last restart")), nil
 }
 
+// has reports whether a mark is known to exist.
+func (m marks) has(kind string) bool {
+	cause, _ := m.read(kind)
+	return cause != nil
+}
+
 // set makes a mark durable, in place of that of the other kind.
 func (m marks) set(kind, other string, cause error) error {
 	err := oserr.RetryInUse(func() error { return m.me.fs.Rename(m.path(other), m.path(kind)) })

@@ -9,7 +9,6 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/engine"
-	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/raftlog"
 )
 
@@ -34,26 +33,75 @@ func (r *Runner) open(ctx context.Context, cfg *engine.GroupConfig) error {
 	}
 	if damaged == nil && mending == nil {
 		cfg.Snapshots, err = r.beginDespite(ctx, err, usable, cfg)
-	} else if failed := r.askApplied(); failed != nil {
-		return failed
-	} else if damaged != nil {
-		return r.openDamaged(cfg, usable, damaged, markDamaged)
-	} else if n := len(usable); n > 0 && !usable[n-1].Stateless {
-		cfg.Snapshots, err = usable[n-1:], r.resumeRepair(ctx, usable[n-1])
-	} else if mending != nil {
-		return r.openDamaged(cfg, usable, mending, markMending)
+		return r.endOpen(cfg, usable, "", err)
 	}
+	if err := r.askApplied(); err != nil {
+		return err
+	}
+	newest := newestIfWhole(usable)
+	if damaged != nil {
+		d := r.foundDamage(damaged, markDamaged)
+		if d.Unrestored, err = r.files.NewestGood(); err != nil {
+			return err
+		}
+		fitsLog := newest != nil && d.Unrestored != nil && d.Unrestored.Index == newest.Index
+		if !fitsLog || r.beginRepair(d, newest) != nil {
+			return r.openDamaged(cfg, usable, d)
+		}
+	} else if newest == nil {
+		return r.openDamaged(cfg, usable, r.foundDamage(mending, markMending))
+	}
+	cfg.Snapshots = []*engine.SnapshotInfo{newest}
+	return r.endOpen(cfg, cfg.Snapshots, markMending, r.resumeRepair(ctx, newest))
+}
+
+// newestIfWhole returns the newest snapshot if it holds the state, or else nil.
+func newestIfWhole(usable []*engine.SnapshotInfo) *engine.SnapshotInfo {
+	if n := len(usable); n > 0 && !usable[n-1].Stateless {
+		return usable[n-1]
+	}
+	return nil
+}
+
+// endOpen handles the outcome of setting up the state. mark is the kind of the member's mark, or "".
+func (r *Runner) endOpen(cfg *engine.GroupConfig, usable []*engine.SnapshotInfo, mark string, err error) error {
 	if err == nil {
 		cfg.Snapshots, err = r.shedAtStart(cfg.Snapshots)
 	}
-	if errors.Is(err, raft.ErrDataLoss) && cfg.Log.Err() == nil {
-		mark := ""
-		if mending != nil { // a restore has touched the state, so the machine must not resume
-			mark = markMending
-		}
-		return r.openDamaged(cfg, usable, err, mark)
+	failed, inRestore := errors.AsType[*failedRestore](err)
+	waits := inRestore && mark == markMending && engine.IsShortage(err)
+	if !isLoss(err) && !waits || cfg.Log.Err() != nil {
+		return err
 	}
-	return err
+	d := r.foundDamage(err, mark)
+	if inRestore && (r.disk != nil || mark != "") && !errors.Is(err, engine.ErrSnapshotDamaged) {
+		d.Unrestored, d.Rejected, d.Resumable = failed.of, isLoss(err), false
+	}
+	if d.Rejected && mark == markMending && r.files.MarkGood(failed.of) == nil && r.marks.set(markDamaged, mark, err) == nil {
+		d.Mark = r.marks.path(markDamaged) // so that Recover refuses this member
+	}
+	return r.openDamaged(cfg, usable, d)
+}
+
+// failedRestore is the error of a start that has failed to restore a snapshot.
+type failedRestore struct {
+	error
+	of *engine.SnapshotInfo
+}
+
+func (e *failedRestore) Unwrap() error { return e.error }
+
+// restoreAtStart restores a snapshot. If that works, it calls finish, which may be nil.
+func (r *Runner) restoreAtStart(ctx context.Context, info *engine.SnapshotInfo, finish func() error) error {
+	r.index.Store(info.Index)
+	err := restoreSnapshot(ctx.Err, r.files, info, r.machine)
+	if err == nil && finish != nil {
+		err = finish()
+	}
+	if err != nil {
+		return &failedRestore{error: err, of: info}
+	}
+	return nil
 }
 
 // beginDespite is like begin. lost is the error if no snapshot file is usable. A machine on disk may need none.
@@ -136,22 +184,29 @@ func (r *Runner) askApplied() error {
 // resumeRepair repeats a repair that a crash has interrupted.
 func (r *Runner) resumeRepair(ctx context.Context, info *engine.SnapshotInfo) error {
 	r.diskIndex = 0
-	if err := restoreSnapshot(ctx.Err, r.files, info, r.machine); err != nil {
-		return stillDamaged(err)
-	}
-	r.index.Store(info.Index)
-	return r.endRepair()
+	return r.restoreAtStart(ctx, info, r.endRepair)
 }
 
-// openDamaged prepares a member that must get its state from another one. mark is the kind of its mark, or "".
-func (r *Runner) openDamaged(cfg *engine.GroupConfig, usable []*engine.SnapshotInfo, cause error, mark string) (err error) {
+// foundDamage describes damage that each start finds. mark is the kind of its mark, or "".
+func (r *Runner) foundDamage(cause error, mark string) *damage {
 	d := &damage{Damage: &engine.Damage{Cause: cause}, over: make(chan struct{}), stored: true}
-	d.Resumable = r.resumer() != nil && mark != markMending
+	d.Resumable = r.resumer() != nil && mark != markMending // otherwise a restore has touched the state
 	if mark != "" {
 		d.Mark = r.marks.path(mark)
 	}
+	return d
+}
+
+// openDamaged prepares a member that has no state yet.
+func (r *Runner) openDamaged(cfg *engine.GroupConfig, usable []*engine.SnapshotInfo, d *damage) (err error) {
+	if good := d.Unrestored; good != nil {
+		if i := slices.IndexFunc(usable, func(info *engine.SnapshotInfo) bool { return info.Index == good.Index }); i >= 0 {
+			d.Unrestored = usable[i] // the engine compares pointers
+		}
+	}
 	if r.disk != nil {
-		if usable, d.leftovers, err = r.sortOut(usable, cfg.Log); err != nil {
+		d.leftovers = r.files.Corrupt(usable)
+		if usable, err = sortOut(usable, d.Unrestored, cfg.Log); err != nil {
 			return err
 		}
 	}
@@ -160,7 +215,7 @@ func (r *Runner) openDamaged(cfg *engine.GroupConfig, usable []*engine.SnapshotI
 	}
 	if alone, err := isAlone(cfg, cfg.Snapshots); err != nil {
 		return err
-	} else if alone {
+	} else if waitsForRoom := d.Unrestored != nil && engine.IsShortage(d.Cause); alone && !waitsForRoom {
 		return d.Alone()
 	}
 	last, err := cfg.Log.LastIndex()
@@ -173,21 +228,16 @@ func (r *Runner) openDamaged(cfg *engine.GroupConfig, usable []*engine.SnapshotI
 	return err
 }
 
-// sortOut returns the snapshots that a damaged machine on disk keeps, and the names of the other files.
-func (r *Runner) sortOut(usable []*engine.SnapshotInfo, log *raftlog.Group) (kept []*engine.SnapshotInfo, others []string, err error) {
+// sortOut returns the snapshots that the engine of a damaged machine on disk gets to know. good is Damage.Unrestored.
+func sortOut(usable []*engine.SnapshotInfo, good *engine.SnapshotInfo, log *raftlog.Group) (kept []*engine.SnapshotInfo, err error) {
 	first, err := log.FirstIndex()
-	if err != nil {
-		return nil, nil, err
-	}
-	others, err = r.files.List(snapshot.Suffix)
 	for i, info := range usable {
 		anchorsCompactedLog := i == 0 && first > 1
-		if anchorsCompactedLog || info.Stateless {
+		if anchorsCompactedLog || info.Stateless || info == good {
 			kept = append(kept, info)
-			others = slices.DeleteFunc(others, func(name string) bool { return name == r.files.Name(info.Index, info.Term) })
 		}
 	}
-	return kept, others, err
+	return kept, err
 }
 
 // orLoggedMembers returns snapshots from which the members follow, with the log.

@@ -5,13 +5,10 @@ import (
 	"context"
 	"errors"
 	"io"
-	"time"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/notify"
-	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/engine"
-	"github.com/raft/raft/raftlog"
 )
 
 // damage is a period in which a runner keeps all calls away from its machine.
@@ -22,7 +19,7 @@ type damage struct {
 	mu notify.Mutex // held while files change
 	// stored: the mark is durable, or is not needed.
 	stored bool
-	// leftovers are useless snapshot files, whose room the next transfer needs.
+	// leftovers are corrupt snapshot files, whose room the next transfer needs. Any other may be the last intact copy.
 	leftovers []string
 }
 
@@ -34,6 +31,14 @@ func (r *Runner) newDamage(cause error) *damage {
 // Damage returns why the state cannot be used, or nil.
 func (r *Runner) Damage() error {
 	if d := r.damage.Load(); d != nil {
+		return d.Damage
+	}
+	return nil
+}
+
+// damageFor is like Damage, but ignores the damage that a task repairs.
+func (r *Runner) damageFor(t *engine.Task) error {
+	if d := r.damage.Load(); d != nil && d.Damage != t.Mends {
 		return d.Damage
 	}
 	return nil
@@ -131,28 +136,44 @@ func (r *Runner) writeWatched(write func(io.Writer) error, w io.Writer) error {
 // perform performs a task, or discards it if the state is damaged. An error ends the member.
 func (r *Runner) perform(t *engine.Task) error {
 	before := r.damage.Load()
-	if t.Resume != nil {
+	switch {
+	case t.Resume != nil && t.Resume.From != nil:
+		return r.mendLate(before, t.Resume)
+	case t.Resume != nil:
 		r.resume(before, t.Resume)
 		return nil
-	}
-	if before != nil && !t.Mends {
+	case before != nil && t.Mends != before.Damage:
 		if t.Restore != nil {
 			r.gate.restored()
+			r.skipRestore(t.Restore)
 		}
 		return r.discard(t)
 	}
-	err := r.try(t)
-	if !errors.Is(err, raft.ErrDataLoss) || errors.Is(err, r.stopped()) {
+	err := r.restoreFor(t, before)
+	if err != nil {
+		err = r.failRestore(before, t.Restore, err)
+	} else if err = r.try(t); err != nil {
+		err = r.failTask(nil, err)
+	} else {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return r.discard(t)
+}
+
+// failTask begins a period of damage if an error shows damage. It returns any other error.
+func (r *Runner) failTask(before *damage, err error) error {
+	if !isLoss(err) || errors.Is(err, r.stopped()) {
 		return err
 	}
 	d := r.newDamage(err)
-	if t.Restore != nil && r.disk != nil {
-		d.Resumable = false
-		d.leftovers = []string{r.files.Name(t.Restore.Index, t.Restore.Term)}
-	}
 	r.swapDamage(before, d, func(e *engine.Engine) { e.StateDamaged(r.group, d.Damage) })
-	return r.discard(t)
+	return nil
 }
+
+func isLoss(err error) bool { return errors.Is(err, raft.ErrDataLoss) }
 
 // discard ends a task without the machine.
 func (r *Runner) discard(t *engine.Task) error {
@@ -189,78 +210,6 @@ func (r *Runner) discard(t *engine.Task) error {
 		r.event(func(e *engine.Engine) { e.Saved(g, info, engine.ErrReplaced) })
 	}
 	return nil
-}
-
-// mend replaces a damaged state by the durable snapshot of another member.
-func (r *Runner) mend(info *engine.SnapshotInfo) error {
-	d := r.damage.Load()
-	if err := r.despiteShortage(func() error { return r.beginRepair(d, info) }); err != nil {
-		r.gate.restored()
-		return err
-	}
-	if err := r.restore(info); err != nil {
-		return stillDamaged(err)
-	}
-	if err := r.despiteShortage(r.endRepair); err != nil {
-		return err
-	}
-	r.swapDamage(d, nil, func(e *engine.Engine) { e.Mended(r.group, info.Index) })
-	return nil
-}
-
-// stillDamaged makes a restore that lacks disk space a failed repair, so that the member goes on voting and tries again.
-// Only such an attempt shows how much a machine needs.
-func stillDamaged(err error) error {
-	if oserr.NoRoom(err) {
-		return engine.AsDataLoss(err)
-	}
-	return err
-}
-
-const shortagePause = 250 * time.Millisecond
-
-// despiteShortage repeats a step of a repair while it lacks room or file descriptors. A restart could do no more.
-func (r *Runner) despiteShortage(step func() error) error {
-	for first := true; ; first = false {
-		err := step()
-		mayPass := oserr.NoRoom(err) || oserr.NoDescriptors(err) || errors.Is(err, raftlog.ErrFull)
-		if !mayPass || r.simulated != nil { // a simulated runner cannot wait
-			return err
-		}
-		if first {
-			r.group.Logger().Error("the repair of this member's corrupt state is waiting for free disk space or a "+
-				"free file descriptor", "err", err)
-		}
-		time.Sleep(shortagePause)
-		if why := r.stopped(); why != nil {
-			return why
-		}
-	}
-}
-
-// beginRepair lets each start restore the snapshot.
-func (r *Runner) beginRepair(d *damage, info *engine.SnapshotInfo) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	// The older snapshots may hold the damage. After a failure, the engine's own attempt follows.
-	_ = errors.Join(r.files.KeepOnly([]*engine.SnapshotInfo{info}), r.files.FS().SyncDir(r.files.Path()))
-	err := r.marks.set(markMending, markDamaged, d.Cause)
-	d.stored = d.stored || err == nil
-	d.leftovers = nil
-	return err
-}
-
-// endRepair forgets the damage, once no crash can bring it back.
-func (r *Runner) endRepair() error {
-	if r.disk != nil {
-		if err := call("Sync", r.disk.Sync); err != nil {
-			return err
-		}
-	}
-	if err := errors.Join(r.marks.clear(markFlawed), r.marks.clear(markMending)); err != nil {
-		return err
-	}
-	return r.files.FS().SyncDir(r.marks.dir()) // an earlier attempt may have removed the mark
 }
 
 // See calls f, unless the state machine has failed, the member has ended or refuses answers, or ctx ends while the

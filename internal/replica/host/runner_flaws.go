@@ -128,6 +128,13 @@ func (r *Runner) rewind(log *raftlog.Group) (index uint64, err error) {
 var errMissedRestore = errors.New("the state machine cannot catch up by replaying the log, because the missed " +
 	"entries include the restore of a backup")
 
+// isAmidPieces reports whether a restore is passing through the log at an index. The engine of a damaged member has not
+// followed its pieces, so it cannot complete it.
+func isAmidPieces(log *raftlog.Group, index uint64) bool {
+	last, _ := log.Entries(index, index+1, readPiece) // a log is never cut between pieces
+	return len(last) > 0 && wire.IsPiece(last[0]) && !restore.IsLast(last[0])
+}
+
 // catchUp returns the index that the machine has reached.
 func (r *Runner) catchUp(task *engine.Resumption) (uint64, error) {
 	r.change(doingApply)
@@ -136,9 +143,7 @@ func (r *Runner) catchUp(task *engine.Resumption) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	// The engine has not followed the pieces of a restore, so it cannot complete one.
-	last, _ := task.Log.Entries(task.Last, task.Last+1, readPiece) // a log is never cut between pieces
-	if len(last) > 0 && wire.IsPiece(last[0]) && !restore.IsLast(last[0]) {
+	if isAmidPieces(task.Log, task.Last) {
 		return 0, errMissedRestore
 	}
 	if err := eachEntry(task.Log, index+1, task.Last, r.applyDiscarded); err != nil {

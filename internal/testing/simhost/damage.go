@@ -14,6 +14,9 @@ func (m *Member) ReportDamage() {
 	m.observed.floor = max(m.observed.floor, m.Seen().Index)
 }
 
+// LackSpace lets the next n calls of Restore fail as on a full disk. The member must be damaged.
+func (m *Member) LackSpace(n int) { m.observed.cramped = n }
+
 // SetFlawed is like replica.Member.ReportFlaw, for a cause that may pass. A flawed member gives its state to no other.
 func (m *Member) SetFlawed(flawed bool) {
 	var cause error

@@ -12,7 +12,7 @@ import (
 // This file has the faults that damage the state of a member, but not its log. The member must mend itself.
 
 const (
-	eventRot   = "rot"   // member M reports that its state is damaged
+	eventRot   = "rot"   // member M reports that its state is damaged, and its next X restores lack disk space
 	eventSpoil = "spoil" // host M is killed, the snapshot files of its member are damaged, and it starts again after N steps
 )
 
@@ -42,6 +42,7 @@ func newRotPlan(seed uint64) *machinePlan {
 				what:   rotKinds[rng.IntN(3)/2],
 				group:  group,
 				member: host,
+				other:  p.noise(64, uint64(at), host) % 3,
 				length: 1 + rng.IntN(50),
 			})
 			if rng.IntN(2) == 0 { // with a crash during the repair
@@ -77,6 +78,7 @@ func (r *machineRun) rot(m *machineMember, e machineEvent) {
 	g.fetched = true
 	if e.what == eventRot {
 		m.sim.ReportDamage()
+		m.sim.LackSpace(int(e.other))
 		return
 	}
 	names, err := m.sim.SnapshotFiles()

@@ -1,0 +1,146 @@
+package host
+
+import (
+	"errors"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/restore"
+	"github.com/raft/raft/raftlog"
+	"github.com/raft/raft/raftpb"
+)
+
+// This file replaces a damaged state by a good snapshot. If any step fails, the next attempt repeats them all.
+
+// mend replaces a damaged state by the durable snapshot of another member.
+func (r *Runner) mend(info *engine.SnapshotInfo) error {
+	d := r.damage.Load()
+	if err := r.repair(d, info); err != nil {
+		return err
+	}
+	r.swapDamage(d, nil, func(e *engine.Engine) { e.Mended(r.group, info.Index) })
+	return nil
+}
+
+// mendLate is like mend, but also applies the later entries that the runner has discarded.
+func (r *Runner) mendLate(d *damage, task *engine.Resumption) error {
+	info := task.From
+	if err := checkReplay(task.Log, info, task.Last); err != nil {
+		return r.failRestore(d, info, engine.AsDataLoss(err))
+	}
+	r.gate.expectRestore()
+	if err := r.repair(d, info); err != nil {
+		return r.failRestore(d, info, err)
+	}
+	r.shedRestored(r.group, info)
+	for next := info.Index + 1; next <= task.Last; {
+		entries, err := task.Log.Entries(next, task.Last+1, readPiece)
+		if errors.Is(err, raft.ErrCompacted) {
+			return nil // a snapshot of the leader has replaced the log, and its task follows
+		} else if err == nil {
+			err = r.applyInBatches(&engine.Task{Group: r.group, Entries: entries, Mends: d.Damage})
+		}
+		if err != nil {
+			return r.failTask(d, err)
+		}
+		next += uint64(len(entries))
+	}
+	r.swapDamage(d, nil, func(e *engine.Engine) { e.Mended(r.group, info.Index) })
+	return nil
+}
+
+// checkReplay returns an error unless a snapshot and the commands after it give the state at the index last.
+func checkReplay(log *raftlog.Group, from *engine.SnapshotInfo, last uint64) error {
+	if term, err := log.Term(from.Index); err != nil || term != from.Term {
+		return errors.Join(errors.New("the log does not continue the snapshot"), err)
+	}
+	if isAmidPieces(log, last) {
+		return errMissedRestore
+	}
+	return eachEntry(log, from.Index+1, last, func(e *raftpb.Entry) error {
+		if restore.IsLast(e) {
+			return errMissedRestore
+		}
+		return nil
+	})
+}
+
+// repair makes a snapshot the durable state of the machine.
+func (r *Runner) repair(d *damage, info *engine.SnapshotInfo) error {
+	if err := r.beginRepair(d, info); err != nil {
+		r.gate.restored()
+		return err
+	}
+	if err := r.restore(info); err != nil {
+		return err
+	}
+	return r.endRepair()
+}
+
+// beginRepair lets each start restore the snapshot.
+func (r *Runner) beginRepair(d *damage, info *engine.SnapshotInfo) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	// The older snapshots may hold the damage. After a failure, the engine's own attempt follows.
+	_ = errors.Join(r.files.KeepOnly([]*engine.SnapshotInfo{info}), r.files.FS().SyncDir(r.files.Path()))
+	err := r.marks.set(markMending, markDamaged, d.Cause)
+	d.stored = d.stored || err == nil
+	d.leftovers = nil
+	return err
+}
+
+// endRepair forgets the damage, once no crash can bring it back.
+func (r *Runner) endRepair() error {
+	if r.disk != nil {
+		if err := call("Sync", r.disk.Sync); err != nil {
+			return err
+		}
+	}
+	_ = r.files.ForgetGood() // a mark that stays is still true
+	if err := errors.Join(r.marks.clear(markFlawed), r.marks.clear(markMending)); err != nil {
+		return err
+	}
+	return r.files.FS().SyncDir(r.marks.dir()) // an earlier attempt may have removed the mark
+}
+
+// failRestore handles an error from the restore of a snapshot. It begins a new period of damage, or returns the error
+// with which the member ends. The file stays, unless its own bytes are wrong.
+func (r *Runner) failRestore(before *damage, info *engine.SnapshotInfo, err error) error {
+	d := r.newDamage(err)
+	d.Resumable = false
+	switch {
+	case errors.Is(err, r.stopped()):
+		return err
+	case errors.Is(err, engine.ErrSnapshotDamaged) && isLoss(err):
+		d.leftovers = []string{r.files.Name(info.Index, info.Term)}
+	case isLoss(err): // the cause may be the machine's disk, or the member that has written the snapshot
+		d.Unrestored, d.Rejected = info, true
+		r.markGood(info)
+	case before != nil && engine.IsShortage(err): // only such an attempt shows how much a machine needs
+		d.Unrestored = info
+		d.Mark = r.marks.path(markMending)
+		if d.stored = r.marks.has(markMending); !d.stored {
+			d.Mark = r.marks.path(markDamaged)
+		}
+	default:
+		return err
+	}
+	r.swapDamage(before, d, func(e *engine.Engine) { e.StateDamaged(r.group, d.Damage) })
+	return nil
+}
+
+// skipRestore keeps a snapshot whose task the runner discards.
+func (r *Runner) skipRestore(info *engine.SnapshotInfo) {
+	r.markGood(info)
+	r.mu.Lock() // so that the engine learns of the damage first
+	defer r.mu.Unlock()
+	r.event(func(e *engine.Engine) { e.NotRestored(r.group, info) })
+}
+
+// markGood lets the next start tell a snapshot from those that may hold the damage.
+func (r *Runner) markGood(info *engine.SnapshotInfo) {
+	if err := r.files.MarkGood(info); err != nil {
+		r.group.Logger().Warn("failed to record on disk that a snapshot is intact; after a restart, the repair may "+
+			"need a new one", "index", info.Index, "err", err)
+	}
+}
