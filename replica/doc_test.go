@@ -18,7 +18,7 @@ package replica_test
 //	failover, and which member leads                         leader leaderless failover balance health congestion
 //	programs that look alike: see settled-cases.md           twins
 //	connections and TLS                                      connections listener unreachable checksums tls
-//	full, corrupt or outdated disks                          room shortage damage unreadable older lost missing
+//	full, corrupt or outdated disks                          room shortage damage unreadable older lost missing unsynced
 //	comparing and repairing states                           verify diverged mend
 //	backups, restores and recoveries                         backup restore recover stored
 //	metrics, and why a call has failed                       metrics explain stuck

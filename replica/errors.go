@@ -50,6 +50,11 @@ var (
 	ErrConfig = engine.ErrConfig
 )
 
+// ErrSafeToRetry is for a [Persistent] state machine. Let an error of Sync or Commit match it only if the failure
+// has dropped no write: if a later Sync succeeds, also in another process, all earlier commits must be durable.
+// A failed fsync gives no such promise, unless the state machine writes that data again.
+var ErrSafeToRetry = host.ErrSafeToRetry
+
 // ApplyError reports that the state machine failed to apply a command. This stops the member. The command stays in
 // the log, so it is applied again when you restart with fixed code. To drop the command instead, use
 // [RecoverBefore].

@@ -41,7 +41,7 @@ type Machine[C, R any] interface {
 
 // Persistent is implemented by a Machine that keeps its state on disk, for example in a database. After a restart,
 // it continues with that state. Machine.Snapshot is called only to send the state to other members, for
-// [Member.Backup] and for [Member.Verify].
+// [Member.Backup], for [Member.Verify], and after a failed Sync.
 //
 // Commit makes the changes of Apply visible on disk, all at once. A crash may undo the latest
 // commits, but none that a Sync has made durable. If a crash undoes a commit, it also undoes all
@@ -67,8 +67,8 @@ type Persistent interface {
 	// from the log. Other methods may run at the same time, except for Restore and the Commit calls just before and
 	// after it.
 	//
-	// Once an fsync has failed, every later Sync must fail too: the system may have dropped the data, and still let
-	// the next fsync succeed.
+	// After an error of Sync or Commit, the system may have dropped data, and still let the next fsync succeed. So the
+	// member then stores the whole state in its snapshots, until a restart has restored one. See [ErrSafeToRetry].
 	Sync() error
 }
 

@@ -4,6 +4,7 @@ package recipes
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"encoding/json"
 	"io"
@@ -50,10 +51,9 @@ func (s *Store) Restore(r io.Reader) error {
 
 // Journal is a sum on disk. Each Commit appends a sector, and a start reads up to the first missing one.
 type Journal struct {
-	file    raftlog.File
-	end     int64
-	last    sector
-	syncErr error
+	file raftlog.File
+	end  int64
+	last sector
 
 	full atomic.Bool // makes Commit fail
 }
@@ -66,12 +66,7 @@ type sector struct {
 
 const sectorSize = 512
 
-func (j *Journal) Sync() error {
-	if j.syncErr == nil {
-		j.syncErr = j.file.Sync()
-	}
-	return j.syncErr
-}
+func (j *Journal) Sync() error { return j.file.Sync() }
 
 func (j *Journal) Apply(n uint64) uint64 {
 	j.last.Sum += n
@@ -96,7 +91,12 @@ func (j *Journal) Snapshot() (func(io.Writer) error, error) {
 	return func(w io.Writer) error { return binary.Write(w, binary.BigEndian, sum) }, nil
 }
 
-func (j *Journal) Restore(r io.Reader) error { return binary.Read(r, binary.BigEndian, &j.last.Sum) }
+// Restore writes the file anew.
+func (j *Journal) Restore(r io.Reader) error {
+	_, err := j.file.WriteAt(make([]byte, j.end), 0)
+	j.end = 0
+	return cmp.Or(err, binary.Read(r, binary.BigEndian, &j.last.Sum))
+}
 
 func openJournal(t *testing.T, disk *memfs.FS) *Journal {
 	file, err := disk.Open("/journal", true)
@@ -136,9 +136,11 @@ func TestFailedSyncLosesNothing(t *testing.T) {
 		}
 		c := rafttest.NewCluster(t, 1, func(string) *Journal { return openJournal(t, disk) }, quiet)
 		fails.Store(true)
-		for range 4 {
+		do(t, c.Member(1), 1)
+		assert.ErrorIs(t, c.Member(1).Snapshot(soon(t)), syscall.EIO)
+		for range 3 {
 			do(t, c.Member(1), 1)
-			assert.ErrorIs(t, c.Member(1).Snapshot(soon(t)), syscall.EIO)
+			assert.NoError(t, c.Member(1).Snapshot(soon(t)))
 			time.Sleep(5 * time.Second)
 		}
 		c.Crash(1)

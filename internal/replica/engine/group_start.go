@@ -23,6 +23,7 @@ type GroupConfig struct {
 	Interval   int64  // bytes of log between two snapshots
 	Persistent bool   // the state machine keeps its state on disk
 	Pinner     bool   // it is also a replica.Pinner
+	Unsynced   bool   // see Engine.SetUnsynced
 	Digester   bool   // the state machine is a replica.Digester
 	StateAt    uint64 // the index of the last entry that the state on disk includes
 	Compared   int64  // the time in the last StoreCompared, or 0
@@ -85,12 +86,14 @@ func NewGroup(cfg GroupConfig) (*Group, error) {
 			kept:       cfg.Snapshots,
 			interval:   cfg.Interval,
 			persistent: cfg.Persistent,
+			unsynced:   cfg.Unsynced,
 			stateAt:    cfg.StateAt,
 			frugal:     frugalIf(cfg.Pinner),
 		},
 		retention: retention{begin: cut{index: first - 1}, state: from.Size},
 		verifying: newVerifying(&cfg, last),
 	}
+	g.warnOfUnsynced()
 	g.health.Applied(from.Index, from.Index, 0)
 	if r, _ := ReadRecord(cfg.Log); r != nil { // Engine.Admit reports an error
 		g.publishCluster(r.Cluster)

@@ -1,20 +1,13 @@
 package engine
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/oserr"
 )
 
 // A good snapshot that the machine has not restored may be the last intact copy of the state. So a damaged member keeps
 // it until a newer one is complete. To restore it later, the runner also applies the entries that it has discarded since.
-
-// IsShortage reports whether an error is a lack of disk space or file descriptors. That says nothing against a snapshot.
-func IsShortage(err error) bool {
-	return oserr.NoRoom(err) || oserr.NoDescriptors(err) || errors.Is(err, ErrFull)
-}
 
 // NotRestored is called when the runner has discarded a Task.Restore, because it had found damage before.
 func (e *Engine) NotRestored(g *Group, info *SnapshotInfo) {

@@ -52,6 +52,7 @@ type snapshots struct {
 	staggered     bool // this member has begun a snapshot since its start, or since the last restore
 	// persistent is set if the state machine keeps its state on disk. Snapshots then omit the state.
 	persistent bool
+	unsynced   bool // snapshots_unsynced.go
 	wanted     bool // a lagging member needs a snapshot that does hold the state
 	missing    bool // the file of the newest snapshot was deleted (snapshots_missing.go)
 	// These count the failures in a row to receive and to save a snapshot, for logAttempt.
@@ -108,7 +109,7 @@ func (g *Group) saveSnapshot() *SnapshotInfo {
 	// Wait until the log has grown by at least the size of the last snapshot. This limits snapshots
 	// to half of all bytes written, and so to about half of the time spent on writing.
 	limit := g.engine.snapshotInterval(s.interval)
-	if s.frugal != nil {
+	if s.frugal != nil && !s.unsynced {
 		limit = s.frugalInterval(g.engine, limit)
 	} else if last := s.newest(); last != nil {
 		limit = max(limit, last.Size)
@@ -135,6 +136,9 @@ func (g *Group) present() *SnapshotInfo {
 // beginSnapshot begins a snapshot of the current state and returns its description, or nil if it must wait.
 func (g *Group) beginSnapshot() *SnapshotInfo {
 	s := &g.snapshots
+	if s.unsynced && g.present().Index < s.stateAt {
+		return nil // see saveWanted
+	}
 	if claimed := s.claimTurn(&g.node, g.health.MachineLags(g.engine.now)); !claimed {
 		return nil
 	}
@@ -142,14 +146,14 @@ func (g *Group) beginSnapshot() *SnapshotInfo {
 		s.logged, s.staggered = 0, true
 	}
 	info := g.present()
-	info.Stateless = s.persistent
+	info.Stateless = s.omitsState()
 	return info
 }
 
 // saveWanted takes a snapshot that holds the state, for a member that lags, or in place of one that has failed.
 func (g *Group) saveWanted() {
 	s := &g.snapshots
-	again := s.failure.kind == health.NoSnapshot && !s.persistent && g.engine.full == nil // until one succeeds, the log grows
+	again := s.failure.kind == health.NoSnapshot && !s.omitsState() && g.engine.full == nil // until one succeeds, the log grows
 	needed := s.wanted || again
 	backsOff := g.engine.now < s.failure.retryAt || (s.unread.count > 1 && g.engine.now < s.unread.retryAt)
 	if !needed || s.saving || backsOff {

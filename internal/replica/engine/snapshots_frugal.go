@@ -77,7 +77,7 @@ func (g *Group) makeRoomForFetch() {
 
 // hasWhole reports whether there is a state to shed, now or later.
 func (s *snapshots) hasWhole() bool {
-	return s.frugal != nil && slices.ContainsFunc(s.kept, func(info *SnapshotInfo) bool { return !info.Stateless })
+	return s.frugal != nil && !s.unsynced && slices.ContainsFunc(s.kept, func(info *SnapshotInfo) bool { return !info.Stateless })
 }
 
 // isShedding reports whether a file may lose its state at any moment.

@@ -26,6 +26,8 @@ const (
 	markMending = "mending"
 	// markFlawed: the member serves, but its machine has yet to find its whole state good. Only Inspect reads it.
 	markFlawed = "flawed"
+	// markUnsynced: the machine's files may lack commits, although they seem to have them (runner_syncs.go).
+	markUnsynced = "unsynced"
 )
 
 func (m marks) dir() string { return filepath.Dir(m.me.path) }

@@ -22,6 +22,9 @@ func (r *Runner) open(ctx context.Context, cfg *engine.GroupConfig) error {
 	if err != nil {
 		return err
 	}
+	if err := r.readUnsynced(); err != nil {
+		return err
+	}
 	usable, err := r.files.Usable(cfg.Logger, cfg.Log)
 	if err = explainSnapshots(r.files.Path(), err); err != nil && !errors.Is(err, engine.ErrSnapshotDamaged) {
 		return err
@@ -69,7 +72,7 @@ func (r *Runner) endOpen(cfg *engine.GroupConfig, usable []*engine.SnapshotInfo,
 		cfg.Snapshots, err = r.shedAtStart(cfg.Snapshots)
 	}
 	failed, inRestore := errors.AsType[*failedRestore](err)
-	waits := inRestore && mark == markMending && engine.IsShortage(err)
+	waits := inRestore && (mark == markMending || r.unsynced() != nil) && mayPass(err)
 	if !isLoss(err) && !waits || cfg.Log.Err() != nil {
 		return err
 	}
@@ -91,11 +94,11 @@ type failedRestore struct {
 
 func (e *failedRestore) Unwrap() error { return e.error }
 
-// restoreAtStart restores a snapshot. If that works, it calls finish, which may be nil.
+// restoreAtStart restores a snapshot. If that works, it calls finish.
 func (r *Runner) restoreAtStart(ctx context.Context, info *engine.SnapshotInfo, finish func() error) error {
 	r.index.Store(info.Index)
-	err := restoreSnapshot(ctx.Err, r.files, info, r.machine)
-	if err == nil && finish != nil {
+	err := r.restoreFile(ctx.Err, info)
+	if err == nil {
 		err = finish()
 	}
 	if err != nil {
@@ -126,7 +129,7 @@ func (r *Runner) beginDespite(ctx context.Context, lost error, usable []*engine.
 	}
 	// Only a log of version 0.6 needs this file, for Recover. It claims that the machine's state is durable, but the lost
 	// file may have been the only durable copy.
-	if err := call("Sync", r.disk.Sync); errors.Is(err, raft.ErrDataLoss) {
+	if err := r.syncFiles(); errors.Is(err, raft.ErrDataLoss) {
 		return nil, err
 	} else if err != nil {
 		cfg.Logger.Error("syncing the state machine failed", "err", err)
@@ -215,7 +218,7 @@ func (r *Runner) openDamaged(cfg *engine.GroupConfig, usable []*engine.SnapshotI
 	}
 	if alone, err := isAlone(cfg, cfg.Snapshots); err != nil {
 		return err
-	} else if waitsForRoom := d.Unrestored != nil && engine.IsShortage(d.Cause); alone && !waitsForRoom {
+	} else if waits := d.Unrestored != nil && !d.Rejected && mayPass(d.Cause); alone && !waits {
 		return d.Alone()
 	}
 	last, err := cfg.Log.LastIndex()

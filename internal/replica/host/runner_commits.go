@@ -3,6 +3,7 @@ package host
 import (
 	"runtime"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/raft/raft/internal/replica/engine"
@@ -22,6 +23,8 @@ type diskMachine struct {
 	committed uint64
 	// took is the duration of the last commit.
 	took time.Duration
+	// unsynced is nil unless the machine's files may lack commits.
+	unsynced atomic.Pointer[unsynced]
 }
 
 func (d *diskMachine) commit(index uint64) error {

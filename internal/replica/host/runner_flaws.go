@@ -89,7 +89,7 @@ func (r *Runner) noteFailedRead(err error) error {
 func (r *Runner) resume(d *damage, task *engine.Resumption) {
 	index, err := r.catchUp(task)
 	if err == nil {
-		err = call("Sync", r.disk.Sync) // the log may be cut up to a snapshot that is newer than the machine's files
+		err = r.syncFiles() // the log may be cut up to a snapshot that is newer than the machine's files
 	}
 	if err == nil {
 		err = r.lowerMark(d)
@@ -173,5 +173,5 @@ func (r *Runner) applyDiscarded(e *raftpb.Entry) error {
 			return err
 		}
 	}
-	return r.disk.commit(e.Index)
+	return r.noteFailedWrite(r.disk.commit(e.Index))
 }

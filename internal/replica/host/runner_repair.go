@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/restore"
 	"github.com/raft/raft/raftlog"
@@ -93,14 +94,25 @@ func (r *Runner) beginRepair(d *damage, info *engine.SnapshotInfo) error {
 func (r *Runner) endRepair() error {
 	if r.disk != nil {
 		if err := call("Sync", r.disk.Sync); err != nil {
-			return err
+			return failedSync{err}
 		}
 	}
 	_ = r.files.ForgetGood() // a mark that stays is still true
-	if err := errors.Join(r.marks.clear(markFlawed), r.marks.clear(markMending)); err != nil {
+	if err := errors.Join(r.forgetUnsynced(), r.marks.clear(markFlawed), r.marks.clear(markMending)); err != nil {
 		return err
 	}
 	return r.files.FS().SyncDir(r.marks.dir()) // an earlier attempt may have removed the mark
+}
+
+// failedSync is the error of the Sync after a restore. Only another restore can make up for it.
+type failedSync struct{ error }
+
+func (e failedSync) Unwrap() error { return e.error }
+
+// mayPass reports whether a repair should repeat its restore after an error, and keep its member running.
+func mayPass(err error) bool {
+	_, ofSync := errors.AsType[failedSync](err)
+	return ofSync || oserr.NoRoom(err) || oserr.NoDescriptors(err) || errors.Is(err, raftlog.ErrFull)
 }
 
 // failRestore handles an error from the restore of a snapshot. It begins a new period of damage, or returns the error
@@ -116,7 +128,7 @@ func (r *Runner) failRestore(before *damage, info *engine.SnapshotInfo, err erro
 	case isLoss(err): // the cause may be the machine's disk, or the member that has written the snapshot
 		d.Unrestored, d.Rejected = info, true
 		r.markGood(info)
-	case before != nil && engine.IsShortage(err): // only such an attempt shows how much a machine needs
+	case before != nil && mayPass(err): // only an attempt shows how much room a machine needs
 		d.Unrestored = info
 		d.Mark = r.marks.path(markMending)
 		if d.stored = r.marks.has(markMending); !d.stored {

@@ -32,8 +32,22 @@ func (r *Runner) restore(info *engine.SnapshotInfo) error {
 		r.steps.Add(1)
 		return r.stopped()
 	}
-	r.readErr = restoreSnapshot(step, r.files, info, r.machine)
+	r.readErr = r.restoreFile(step, info)
 	return r.readErr
+}
+
+// restoreFile replaces the machine's state by that of a snapshot. It gives up as soon as `stopped` returns an error.
+func (r *Runner) restoreFile(stopped func() error, info *engine.SnapshotInfo) error {
+	restored := false
+	err := replaceState(r.machine, info.Index, info.Term, func() error {
+		err := r.files.Restore(stopped, info, r.machine.Restore)
+		restored = err == nil
+		return err
+	})
+	if restored { // only the last Commit can have failed, and the next start may find its index
+		return r.noteFailedWrite(err)
+	}
+	return err
 }
 
 // awaitJobs waits until no job runs. Reads go on meanwhile.
@@ -53,7 +67,7 @@ func (r *Runner) awaitJobs() {
 func (r *Runner) save(g *engine.Group, info *engine.SnapshotInfo) {
 	j, err := r.gate.beginJob()
 	if err == nil {
-		if begun := r.savePinned(g, j, info); begun {
+		if begun := r.probeSync(g, j, info) || r.savePinned(g, j, info); begun {
 			return
 		}
 	}
@@ -77,7 +91,7 @@ func (r *Runner) save(g *engine.Group, info *engine.SnapshotInfo) {
 			if err := j.writeTo(counted); err != nil {
 				return err
 			}
-			return r.sync()
+			return r.sync(info)
 		})
 		j.end(err)
 		r.event(func(e *engine.Engine) { e.Saved(g, cmp.Or(saved, info), err) })
@@ -86,14 +100,6 @@ func (r *Runner) save(g *engine.Group, info *engine.SnapshotInfo) {
 
 // Progress implements engine.Runner.
 func (r *Runner) Progress() (steps, saved uint64) { return r.steps.Load(), r.saved.Load() }
-
-// sync makes the state durable, if the machine keeps it on disk.
-func (r *Runner) sync() error {
-	if err := r.Damage(); err != nil || r.disk == nil {
-		return err
-	}
-	return r.noteLoss(call("Sync", r.disk.Sync))
-}
 
 // copyState calls Snapshot or Digest for a job. No state lock is needed: only the calling goroutine changes the state.
 func (r *Runner) copyState(j *job, snapshot func() (func(io.Writer) error, error)) error {

@@ -34,7 +34,7 @@ type watchedRunner struct {
 }
 
 func connected(machine AnyMachine, files *snapshot.Dir) *watchedRunner {
-	r := &watchedRunner{Runner: newRunner(machine, files)}
+	r := &watchedRunner{Runner: withMarks(newRunner(machine, files))}
 	r.event = func(func(*engine.Engine)) { r.events++ }
 	r.report = func(a engine.Applied) { r.reports = append(r.reports, a) }
 	return r

@@ -61,9 +61,14 @@ func saveAt(t *testing.T, files *snapshot.Dir, index uint64, stateless bool) *en
 	return info
 }
 
+func withMarks(r *Runner) *Runner {
+	r.marks = marks{me: newIdentity(memfs.New(), ".", &IdentityRecord{})}
+	return r
+}
+
 // perform lets a new runner perform a task. It returns the runner, and how often it has called the engine.
 func perform(t *testing.T, machine AnyMachine, files *snapshot.Dir, task engine.Task) (r *Runner, events int) {
-	r = newRunner(machine, files)
+	r = withMarks(newRunner(machine, files))
 	r.event = func(func(*engine.Engine)) { events++ }
 	r.report = func(engine.Applied) {}
 	r.simulated = &SimulatedJobs{Spawn: func(f func()) { f() }, Clock: func() time.Duration { return 0 }}
@@ -140,7 +145,7 @@ func TestSnapshotSyncPanicStopsNothing(t *testing.T) {
 	info := &engine.SnapshotInfo{Index: 3, Members: &belonging.Membership{}, Stateless: true}
 	r, events := perform(t, typed(&unsyncedSum{}), files, engine.Task{Save: info})
 	require.NoError(t, r.err)
-	require.Equal(t, 1, events, "the engine learns of it")
+	require.Equal(t, 2, events, "the engine learns of the failed Sync, and of the failed snapshot")
 	saved, err := files.List("")
 	require.NoError(t, err)
 	require.Empty(t, saved)

@@ -36,10 +36,11 @@ func (s *Stored) Replay(r Replay) error {
 	if err != nil {
 		return err
 	}
+	distrusted := mending != nil || marks{me: s.me}.has(markUnsynced)
 	r.Committed = max(r.Committed, r.Applied)
 	for _, info := range slices.Backward(usable) {
 		r.Committed = max(r.Committed, info.Index)
-		machineHasIt := info.Index <= r.Applied && mending == nil
+		machineHasIt := info.Index <= r.Applied && !distrusted
 		if info.Stateless || machineHasIt {
 			continue
 		}

@@ -4,8 +4,8 @@ const (
 	gateFile      = "internal/replica/host/gate.go"
 	snapshotsFile = "internal/replica/host/runner_snapshots.go"
 	// syncAfterFunction and syncBeforeFunction are the right and a wrong order in a job.
-	syncAfterFunction  = "			if err := j.writeTo(counted); err != nil {\n				return err\n			}\n			return r.sync()\n"
-	syncBeforeFunction = "			if err := r.sync(); err != nil {\n				return err\n			}\n			return j.writeTo(counted)\n"
+	syncAfterFunction  = "			if err := j.writeTo(counted); err != nil {\n				return err\n			}\n			return r.sync(info)\n"
+	syncBeforeFunction = "			if err := r.sync(info); err != nil {\n				return err\n			}\n			return j.writeTo(counted)\n"
 )
 
 // tableCalls are mutants that break the table of a machine's calls.

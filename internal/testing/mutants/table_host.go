@@ -95,10 +95,10 @@ var tableHost = []Mutant{
 		New:    "	return nil\n",
 	},
 	{
-		Number: "F15", Name: "machine-not-synced", File: "internal/replica/host/runner_snapshots.go",
+		Number: "F15", Name: "machine-not-synced", File: "internal/replica/host/runner_syncs.go",
 		Change: "The log is compacted although the Sync of a Persistent machine has failed.",
-		Old:    `return r.noteLoss(call("Sync", r.disk.Sync))`,
-		New:    "_ = r.disk.Sync()\n\treturn nil",
+		Old:    `err := r.noteFailedWrite(call("Sync", r.disk.Sync))`,
+		New:    "_ = r.disk.Sync()\n\tvar err error",
 	},
 	{
 		Number: "F16", Name: "failed-write-counts-as-durable", File: "internal/replica/host/kernel_output.go",

@@ -38,11 +38,11 @@ var tableReplica = []Mutant{
 		New:      "		if n <= first && n < newest {\n",
 	},
 	{
-		Number: "40", Name: "log-cut-before-the-machine-is-durable", File: "internal/replica/host/runner_snapshots.go",
+		Number: "40", Name: "log-cut-before-the-machine-is-durable", File: "internal/replica/host/runner_syncs.go",
 		Change:   "The log is compacted without a Sync of the machine. A power failure loses the machine's last commits.",
 		Expected: rules(Recovery),
-		Old:      `return r.noteLoss(call("Sync", r.disk.Sync))`,
-		New:      `return nil`,
+		Old:      `err := r.noteFailedWrite(call("Sync", r.disk.Sync))`,
+		New:      `var err error`,
 	},
 	{
 		Number: "41", Name: "snapshot-is-not-synced", File: "internal/replica/snapshot/dir.go",

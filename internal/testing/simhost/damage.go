@@ -17,6 +17,12 @@ func (m *Member) ReportDamage() {
 // LackSpace lets the next n calls of Restore fail as on a full disk. The member must be damaged.
 func (m *Member) LackSpace(n int) { m.observed.cramped = n }
 
+// FailSync lets the next Sync fail, as an fsync does that drops its data.
+func (m *Member) FailSync() { m.observed.failsSync = true }
+
+// MendDisk ends the faults of LackSpace and FailSync.
+func (m *Member) MendDisk() { m.observed.cramped, m.observed.failsSync = 0, false }
+
 // SetFlawed is like replica.Member.ReportFlaw, for a cause that may pass. A flawed member gives its state to no other.
 func (m *Member) SetFlawed(flawed bool) {
 	var cause error

@@ -33,6 +33,8 @@ type MemberOptions struct {
 	// when such a state machine has made its state durable.
 	Dir    string
 	Synced func()
+	// Dropped outlives the process, and may be nil. It is set from a failed Sync to the next Restore. No Sync has an effect meanwhile.
+	Dropped *bool
 	// SnapshotBytes: the member takes a snapshot after this many bytes of commands.
 	SnapshotBytes int64
 	Random        *rand.Rand

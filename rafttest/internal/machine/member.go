@@ -50,6 +50,7 @@ type machineMember struct {
 	// dir is the directory of a persistent machine. synced is the path of a copy of that directory,
 	// made when the machine's state was last durable.
 	dir, synced string
+	dropped     bool // see simhost.MemberOptions
 	due         [simhost.Kinds]int
 	fetch       *simhost.Snapshot
 	fetchDue    int
@@ -70,6 +71,9 @@ func (r *machineRun) tend(m *machineMember) error {
 		r.fetchSnapshot(m, m.group.member)
 		r.endWait(m)
 		m.rotten = m.sim.Damaged()
+		if r.mending {
+			m.sim.MendDisk()
+		}
 		return r.runJobs(m)
 	case m.removed && mayReturn:
 		r.comeBack(m)
@@ -117,8 +121,9 @@ func (r *machineRun) optionsWith(m *machineMember, members map[uint64]string, jo
 	m.members = members
 	return simhost.MemberOptions{
 		Group: m.group.id, Members: members, Join: join, Dir: m.dir, SnapshotBytes: r.plan.snapshotBytes,
-		Random: rand.New(rand.NewPCG(r.plan.noise(m.host.id, m.host.lives, m.group.id, uint64(r.now)), 0)),
-		Now:    func() time.Duration { return time.Duration(r.now) * stepLength },
+		Random:  rand.New(rand.NewPCG(r.plan.noise(m.host.id, m.host.lives, m.group.id, uint64(r.now)), 0)),
+		Now:     func() time.Duration { return time.Duration(r.now) * stepLength },
+		Dropped: &m.dropped,
 		Synced: func() { // the state is durable now; a power failure may lose later changes
 			if !r.closes {
 				m.synced = r.copyDir(m.dir)

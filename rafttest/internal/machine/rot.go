@@ -12,11 +12,12 @@ import (
 // This file has the faults that damage the state of a member, but not its log. The member must mend itself.
 
 const (
-	eventRot   = "rot"   // member M reports that its state is damaged, and its next X restores lack disk space
-	eventSpoil = "spoil" // host M is killed, the snapshot files of its member are damaged, and it starts again after N steps
+	eventRot    = "rot"    // member M reports that its state is damaged, and its next X restores lack disk space
+	eventSpoil  = "spoil"  // host M is killed, the snapshot files of its member are damaged, and it starts again after N steps
+	eventUnsync = "unsync" // the next Sync of member M fails, and drops its data
 )
 
-var rotKinds = []string{eventRot, eventSpoil}
+var rotKinds = []string{eventRot, eventSpoil, eventUnsync}
 
 // One of rotEvery seeds has a run with these faults.
 const rotEvery = 8
@@ -57,6 +58,11 @@ func newRotPlan(seed uint64) *machinePlan {
 			}
 		}
 	}
+	for range min(len(p.events), rng.IntN(4)) {
+		at := p.events[rng.IntN(len(p.events))].at
+		group := p.slots()[rng.Uint64N(p.groups)]
+		p.events = append(p.events, machineEvent{at: at, what: eventUnsync, group: group, member: 1 + rng.Uint64N(p.founders)})
+	}
 	slices.SortStableFunc(p.events, func(a, b machineEvent) int { return a.at - b.at })
 	return p
 }
@@ -69,7 +75,7 @@ func (r *machineRun) rot(m *machineMember, e machineEvent) {
 	}
 	g.cutAt = max(g.cutAt, m.sim.NewestSnapshot(), m.sim.FirstIndex()-1)
 	isGood := func(other *machineMember) bool {
-		return other != m && other.founder && !other.rotten && other.applied >= max(1, g.cutAt)
+		return other != m && other.founder && !other.rotten && !other.dropped && other.applied >= max(1, g.cutAt)
 	}
 	if !slices.ContainsFunc(g.members, isGood) {
 		return

@@ -1,0 +1,22 @@
+package engine
+
+// SetUnsynced says whether the files of a machine on disk may lack commits, because its Sync or Commit has failed. As long
+// as they may, its snapshots hold the whole state.
+func (e *Engine) SetUnsynced(g *Group, unsynced bool) {
+	if g.in(modeEnded) {
+		return
+	}
+	g.snapshots.unsynced = unsynced
+	g.warnOfUnsynced()
+	e.touch(g)
+}
+
+func (g *Group) warnOfUnsynced() {
+	if g.snapshots.unsynced {
+		g.logger.Warn("the state machine's files may lack commits, because its Sync or Commit has failed; snapshots now " +
+			"hold the whole state, and need that much disk space: check the disk, and restart the member after its next snapshot")
+	}
+}
+
+// omitsState reports whether the machine's files stand in for the state in a snapshot.
+func (s *snapshots) omitsState() bool { return s.persistent && !s.unsynced }

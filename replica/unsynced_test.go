@@ -1,0 +1,349 @@
+//go:build slow
+
+package replica_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/testing/tier"
+	"github.com/raft/raft/rafttest"
+	"github.com/raft/raft/replica"
+)
+
+// cached is a Persistent machine with a record for each Commit. Its fsync is that of Linux: a failed one leaves the
+// records in the cache, and no later one writes them. The value outlives its member.
+type cached struct {
+	mu          sync.Mutex
+	pending     int
+	cache, disk map[uint64]int // by index
+	dirty       []uint64
+	// These are the results of the methods.
+	syncErr, commitErr, restoreErr, appliedErr error
+	snapshots, restores                        int
+}
+
+func (c *cached) with(f func()) { c.mu.Lock(); defer c.mu.Unlock(); f() }
+
+func (c *cached) sum() (sum int) {
+	c.with(func() {
+		sum = c.pending
+		for _, by := range c.cache {
+			sum += by
+		}
+	})
+	return sum
+}
+
+func (c *cached) Apply(by int) int { c.with(func() { c.pending += by }); return c.sum() }
+
+func (c *cached) Applied() (last uint64, err error) {
+	c.with(func() {
+		c.pending, err, c.appliedErr = 0, c.appliedErr, nil
+		for index := range c.cache {
+			last = max(last, index)
+		}
+	})
+	return last, err
+}
+
+func (c *cached) Commit(index uint64) (err error) {
+	c.with(func() {
+		if index == 0 {
+			c.cache, c.disk, c.dirty, c.pending = map[uint64]int{}, map[uint64]int{}, nil, 0
+			return
+		}
+		c.cache[index] += c.pending
+		c.dirty, c.pending = append(c.dirty, index), 0
+		if err = c.commitErr; err != nil {
+			c.dirty = nil
+		}
+	})
+	return err
+}
+
+var errBusy = fmt.Errorf("the database is busy: %w", replica.ErrSafeToRetry)
+
+func (c *cached) Sync() (err error) {
+	c.with(func() {
+		if err = c.syncErr; err == nil {
+			for _, index := range c.dirty {
+				c.disk[index] = c.cache[index]
+			}
+		}
+		if err != errBusy {
+			c.dirty = nil
+		}
+	})
+	return err
+}
+
+func (c *cached) Snapshot() (func(io.Writer) error, error) {
+	c.with(func() { c.snapshots++ })
+	sum := c.sum()
+	return func(w io.Writer) error { return json.NewEncoder(w).Encode(sum) }, nil
+}
+
+func (c *cached) Restore(r io.Reader) (err error) {
+	c.with(func() {
+		c.restores++
+		if err = c.restoreErr; err == nil {
+			err = json.NewDecoder(r).Decode(&c.pending)
+		}
+	})
+	return err
+}
+
+type cachedPinner struct{ *cached }
+
+func (c cachedPinner) Pin() (io.ReaderAt, int64, func()) {
+	state := fmt.Appendln(nil, c.sum())
+	return bytes.NewReader(state), int64(len(state)), func() {}
+}
+
+type summing interface {
+	replica.Machine[int, int]
+	sum() int
+}
+
+type cachedCluster struct {
+	*rafttest.Cluster[summing, int, int]
+	t        *testing.T
+	machines map[uint64]*cached
+	total    int
+}
+
+// newCachedCluster has one command that no member has synced.
+func newCachedCluster(t *testing.T, n int, pins bool) *cachedCluster {
+	c, byDir := &cachedCluster{t: t, machines: map[uint64]*cached{}}, map[string]*cached{}
+	c.Cluster = rafttest.NewCluster(t, n, func(dir string) summing {
+		if byDir[dir] == nil {
+			byDir[dir] = &cached{cache: map[uint64]int{}, disk: map[uint64]int{}}
+			c.machines[uint64(len(byDir))] = byDir[dir]
+		}
+		if pins {
+			return cachedPinner{byDir[dir]}
+		}
+		return byDir[dir]
+	}, func(cfg *replica.Config) { cfg.Tick = 5 * tick })
+	c.add()
+	return c
+}
+
+func (c *cachedCluster) set(f func(*cached)) {
+	for _, m := range c.machines {
+		m.with(func() { f(m) })
+	}
+}
+
+// add also checks the state of each member.
+func (c *cachedCluster) add() {
+	c.t.Helper()
+	c.total++
+	_, err := c.Member(1).Do(within(c.t, time.Minute), 1)
+	require.NoError(c.t, err)
+	for id := range c.machines {
+		require.NoError(c.t, c.Member(id).Read(within(c.t, time.Minute), func(m summing) { assert.Equal(c.t, c.total, m.sum()) }))
+	}
+}
+
+// compact asks for enough snapshots to compact the logs, and checks whether that has happened.
+func (c *cachedCluster) compact(want error) {
+	c.t.Helper()
+	first := statusOf(c.Member(1)).FirstIndex
+	for range 3 {
+		c.add()
+		for id := range c.machines {
+			require.ErrorIs(c.t, c.Member(id).Snapshot(within(c.t, time.Minute)), want)
+		}
+		time.Sleep(time.Second)
+	}
+	require.Equal(c.t, want == nil, statusOf(c.Member(1)).FirstIndex > first, "the log is compacted")
+}
+
+// restart ends all processes at once. A power failure also drops the caches.
+func (c *cachedCluster) restart(power bool, meanwhile func(id uint64)) {
+	for id := range c.machines {
+		if power {
+			c.Crash(id)
+			m := c.machines[id]
+			m.with(func() { m.cache, m.dirty = maps.Clone(m.disk), nil })
+		} else {
+			c.Kill(id)
+		}
+	}
+	for id := range uint64(len(c.machines)) {
+		if meanwhile != nil {
+			meanwhile(id + 1)
+		}
+		c.Start(id + 1)
+	}
+}
+
+// requireUsual checks that snapshots need no copy of the state, and a start no restore.
+func (c *cachedCluster) requireUsual() {
+	c.t.Helper()
+	c.set(func(m *cached) { m.snapshots, m.restores = 0, 0 })
+	c.compact(nil)
+	c.restart(true, nil)
+	c.add()
+	c.set(func(m *cached) { assert.Zero(c.t, m.snapshots+m.restores) })
+}
+
+func (c *cachedCluster) failSyncs(err error) {
+	c.set(func(m *cached) { m.syncErr = err })
+	for id := range c.machines {
+		require.ErrorIs(c.t, c.Member(id).Snapshot(within(c.t, time.Minute)), err)
+	}
+}
+
+// Each failure strikes all members at once.
+func TestFailedWriteOfTheMachineLosesNoCommand(t *testing.T) {
+	tier.LongWithRace(t)
+	t.Parallel()
+	cure := func(m *cached) { m.syncErr, m.commitErr = nil, nil }
+	for name, fault := range map[string]func(*cachedCluster){
+		"Sync": func(c *cachedCluster) { c.failSyncs(syscall.EIO); c.set(cure) },
+		"Sync, and a new process": func(c *cachedCluster) {
+			c.failSyncs(syscall.EIO)
+			c.restart(false, func(uint64) { c.set(cure) })
+		},
+		"Sync, and a power failure": func(c *cachedCluster) {
+			c.failSyncs(syscall.EIO)
+			c.restart(true, func(uint64) { c.set(cure) })
+		},
+		"Sync, and the one after the restore": func(c *cachedCluster) {
+			c.failSyncs(syscall.EIO)
+			c.set(cure)
+			c.compact(nil)
+			c.set(func(m *cached) { m.syncErr = syscall.EIO })
+			c.restart(false, nil)
+			c.set(cure)
+		},
+		"Sync, and a corrupt database after a power failure": func(c *cachedCluster) {
+			c.failSyncs(syscall.EIO)
+			c.set(cure)
+			c.compact(nil)
+			c.set(func(m *cached) { m.appliedErr = errRot })
+			c.restart(true, nil)
+		},
+		"Commit": func(c *cachedCluster) {
+			c.set(func(m *cached) { m.commitErr = syscall.EIO })
+			_, err := c.Member(1).Do(within(c.t, time.Minute), 1)
+			require.ErrorIs(c.t, err, replica.ErrUnknownOutcome)
+			c.total++
+			time.Sleep(5 * time.Second)
+			c.restart(false, func(uint64) { c.set(cure) })
+		},
+	} {
+		for _, site := range []struct {
+			members int
+			pins    bool
+		}{{1, false}, {1, true}, {3, false}} {
+			runInBubble(t, fmt.Sprint(name, site), func(t *testing.T) {
+				c := newCachedCluster(t, site.members, site.pins)
+				fault(c)
+				c.compact(nil)
+				c.restart(true, nil)
+				c.add()
+				c.requireUsual()
+			})
+		}
+	}
+}
+
+// The twin. Ten minutes pass, so that each retry has its turn.
+func TestFullDisksOfAllMachinesStopNoMember(t *testing.T) {
+	tier.LongWithRace(t)
+	t.Parallel()
+	for _, members := range []int{1, 3} {
+		runInBubble(t, fmt.Sprint(members), func(t *testing.T) {
+			c := newCachedCluster(t, members, false)
+			c.set(func(m *cached) { m.restoreErr = syscall.ENOSPC })
+			c.failSyncs(syscall.ENOSPC)
+			for range 2 {
+				c.compact(syscall.ENOSPC)
+				time.Sleep(5 * time.Minute)
+				c.restart(false, nil)
+			}
+			c.set(func(m *cached) {
+				assert.LessOrEqual(t, m.snapshots, 2, "one for each process")
+				m.syncErr = nil
+			})
+			c.compact(nil)
+			time.Sleep(time.Minute)
+			for id, m := range c.machines {
+				assert.Empty(t, statusOf(c.Member(id)).Warnings)
+				m.with(func() { assert.Zero(t, m.restores) })
+			}
+
+			c.restart(true, nil) // now the restore lacks space
+			time.Sleep(10 * time.Second)
+			assert.Contains(t, statusOf(c.Member(1)).Unready, "make room")
+			c.set(func(m *cached) { m.restoreErr = nil })
+			c.add()
+			c.requireUsual()
+		})
+	}
+}
+
+func TestMemberTakesASnapshotByItselfOnceSyncWorks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCachedCluster(t, 1, false)
+		c.failSyncs(syscall.EIO)
+		time.Sleep(time.Minute)
+		c.set(func(m *cached) { m.syncErr = nil })
+		time.Sleep(time.Minute)
+		assert.NotZero(t, statusOf(c.Member(1)).Snapshot)
+	})
+}
+
+func TestSyncThatIsSafeToRetryNeedsNoWholeSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCachedCluster(t, 1, false)
+		c.failSyncs(errBusy)
+		c.compact(errBusy)
+		c.set(func(m *cached) { m.syncErr = nil })
+		c.requireUsual()
+	})
+}
+
+// The manual's way out if no whole snapshot fits.
+func TestRebootLetsTheOperatorForgetAFailedSync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCachedCluster(t, 3, false)
+		c.failSyncs(syscall.ENOSPC)
+		c.add()
+		c.restart(true, func(id uint64) {
+			c.set(func(m *cached) { m.syncErr = nil })
+			require.NoError(t, c.Disk(id).Remove(filepath.Join(c.Dir(id), "replica.unsynced-0")))
+		})
+		c.requireUsual()
+	})
+}
+
+func TestRepairRepeatsItsRestoreAfterAFailedSync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCachedCluster(t, 3, false)
+		c.compact(nil)
+		m := c.machines[3]
+		m.with(func() { m.syncErr = syscall.EIO })
+		c.Member(3).ReportDamage(nil)
+		time.Sleep(10 * time.Second)
+		m.with(func() { m.syncErr = nil })
+		c.add()
+		c.requireUsual()
+	})
+}
