@@ -19,6 +19,9 @@ import (
 // several of them may run at the same time, and together with Snapshot.
 // https://github.com/raft/raft/blob/main/docs/program/state-machine.md has the table of all calls.
 //
+// Open refuses a Machine that has only a part of an optional interface, such as Persistent or Digester, or one of its
+// methods with another signature.
+//
 // The member never closes its state machine. Do that when [Member.Close] has returned, or Open has failed.
 type Machine[C, R any] interface {
 	// Apply executes a command. It may keep the command's data, but must not modify it: a []byte may share its

@@ -11,6 +11,14 @@ const (
 // tableCalls are mutants that break the table of a machine's calls.
 var tableCalls = []Mutant{
 	{
+		Number: "215", Name: "half-right-machine-runs", File: "internal/replica/host/machine.go",
+		Change:   "A machine without Sync counts as one in memory, and applies all commands again after a restart.",
+		Expected: rules(AppliedOnce),
+		Test:     "TestOpenRefusesAHalfRightMachine",
+		Old:      "err = CheckMethods[C](machine)",
+		New:      "err = nil",
+	},
+	{
 		Number: "350", Name: "restore-beside-a-snapshot", File: snapshotsFile,
 		Change:   "Restore does not wait for Sync and the functions of Snapshot and Digest. A copy may hold two states mixed.",
 		Expected: rules(TableOfCalls),

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/replica"
 )
 
@@ -44,8 +45,9 @@ type habits struct {
 }
 
 // Implements reports whether the machines of create are replica.Persistent, and whether they are an
-// io.Closer. If M is an interface, only a value shows that, so it creates one below dir.
-func Implements[M any](create func(dir string) M, dir string) (persistent, closes bool, err error) {
+// io.Closer. If M is an interface, only a value shows that, so it creates one below dir. It refuses a machine
+// that replica.Open would refuse for its methods.
+func Implements[C, M any](create func(dir string) M, dir string) (persistent, closes bool, err error) {
 	var sample M
 	isInterface := any(sample) == nil
 	if isInterface {
@@ -62,7 +64,7 @@ func Implements[M any](create func(dir string) M, dir string) (persistent, close
 	if isInterface && closes {
 		_ = closer.Close() // its files are not used again
 	}
-	return persistent, closes, nil
+	return persistent, closes, host.CheckMethods[C](sample)
 }
 
 // study finds out the habits of the machine, by using it once in every way.

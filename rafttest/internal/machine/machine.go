@@ -68,7 +68,7 @@ func NewTest[M replica.Machine[C, R], C, R any](create func(dir string) M, dir s
 	t := &Test{machines: machines, dir: dir}
 	var none M
 	_, t.digests = any(none).(replica.Digester)
-	if t.persistent, t.closes, err = contract.Implements(create, dir); err != nil {
+	if t.persistent, t.closes, err = contract.Implements[C](create, dir); err != nil {
 		return nil, err
 	}
 	return t, nil
