@@ -9,6 +9,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/typepb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/wire"
 )
 
 // feeTotal is a later version of total, whose commands have more fields.
@@ -60,6 +66,53 @@ func TestCommandWithUnknownFieldStopsMember(t *testing.T) {
 		require.ErrorAs(t, err, new(*ApplyError))
 		require.ErrorContains(t, err, "command.Fee is set")
 	}
+}
+
+// kinds is an earlier version of numbers. Its enum lacks some of their values.
+type (
+	numbers struct{ sum }
+	kinds   struct{ sum }
+)
+
+func (*numbers) Apply(v *wrapperspb.Int32Value) int32 { return v.Value }
+func (*kinds) Apply(f *typepb.Field) int32            { return int32(f.Kind) }
+
+func TestCommandWithUnknownEnumValueStopsMember(t *testing.T) {
+	t.Parallel()
+	cfg := singleMember(t)
+	later, err := Open(t.Context(), cfg, &numbers{})
+	require.NoError(t, err)
+	_, err = later.Do(t.Context(), wrapperspb.Int32(99))
+	require.NoError(t, err)
+	require.NoError(t, later.Close())
+
+	earlier, err := Open(t.Context(), cfg, &kinds{})
+	if err == nil {
+		err = earlier.Read(t.Context(), func(*kinds) {})
+		_ = earlier.Close()
+	}
+	require.ErrorAs(t, err, new(*ApplyError))
+	require.ErrorContains(t, err, "command.kind has a value that the enum google.protobuf.Field.Kind lacks")
+}
+
+// The twin: earlier releases have committed such commands.
+func TestStoredCommandMayHaveAnUnknownEnumValue(t *testing.T) {
+	machine, err := host.NewTyped[*kinds](&kinds{})
+	require.NoError(t, err)
+	data, err := proto.Marshal(wrapperspb.Int32(99))
+	require.NoError(t, err)
+	for name, seq := range map[string]uint64{"0.14": 1<<63 | (1<<62 - 1<<40), "before strict tags": 1<<63 - 1} {
+		var got int32
+		require.NoError(t, machine.Apply(data, wire.Tag{Origin: 1, Seq: seq}, &got), name)
+		require.EqualValues(t, 99, got)
+	}
+
+	codec, err := NewCodec[*typepb.Field]()
+	require.NoError(t, err)
+	_, err = codec.Decode(data)
+	require.Error(t, err)
+	_, err = codec.DecodeOpen(data)
+	require.NoError(t, err)
 }
 
 // tally is a version of total that has dropped the field N.

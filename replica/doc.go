@@ -47,7 +47,8 @@
 // Do rejects a command that would not decode to the same value. A time.Time is decoded with a fixed offset or as
 // UTC, never in the host's local time zone. A type with its own encoding may lose unexported fields.
 //
-// A member stops with an [ApplyError] if a command uses a field that its type lacks. So use a new field only once
+// A member stops with an [ApplyError] if a command uses a field or a protobuf enum value that its type lacks. So use a
+// new field only once
 // [Member.Version] shows that all members know it, and keep an old field while a log holds commands that use it.
 // [The page on commands] has the details.
 //

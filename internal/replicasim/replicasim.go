@@ -90,7 +90,7 @@ func (c *machineCopy[M, C, R]) At(index, term uint64) { c.typed.At(index, term) 
 
 func (c *machineCopy[M, C, R]) Apply(command []byte) (any, error) {
 	var r R
-	if err := c.typed.Apply(command, true, &r); err != nil {
+	if err := c.typed.Apply(command, wire.Tag{Seq: wire.FirstSeq(0)}, &r); err != nil {
 		return nil, err
 	}
 	c.applied++

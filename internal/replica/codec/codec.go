@@ -38,6 +38,8 @@ type format[C any] struct {
 	// unknown finds a field in data that unmarshal has passed over when it returned c. It is nil if
 	// the encoding has no fields.
 	unknown func(data []byte, c C) *fault
+	// unknownEnum finds a value in c that its enum lacks. It is nil if C can hold no protobuf enum.
+	unknownEnum func(data []byte, c C) *fault
 	// binary is set if the command's MarshalBinary is used.
 	binary bool
 	times  timeSource
@@ -92,7 +94,7 @@ func chooseFormat[C any](typ reflect.Type) (*format[C], error) {
 }
 
 // Encode returns `room` unused bytes, followed by the encoded command. It fails if a strict Decode
-// would fail or return another command, or if a method of the command panics.
+// or CheckEnums would fail, if Decode would return another command, or if a method of the command panics.
 func (c Codec[C]) Encode(room int, command C) ([]byte, error) {
 	if c.format == nil {
 		return behind(room, any(command).([]byte)), nil
@@ -111,6 +113,24 @@ func (c Codec[C]) Decode(data []byte, strict bool) (C, error) {
 	return c.format.decode(data, strict)
 }
 
+// CheckEnums fails if a command has a value that its protobuf enum lacks. data is its encoding. Call it only for data from
+// this Encode: that of 0.14 accepted any number.
+func (c Codec[C]) CheckEnums(data []byte, command C) error {
+	if c.format == nil {
+		return nil
+	}
+	return c.format.checkEnums(data, command)
+}
+
+func (f *format[C]) checkEnums(data []byte, c C) error {
+	if f.unknownEnum != nil {
+		if unknown := f.unknownEnum(data, c); unknown != nil {
+			return unknown
+		}
+	}
+	return nil
+}
+
 // SharesData reports whether a decoded command may refer to the data that Decode was given.
 func (c Codec[C]) SharesData() bool { return c.format == nil || c.format.binary }
 
@@ -123,6 +143,9 @@ func (f *format[C]) encode(room int, c C) (data []byte, err error) {
 	data, safe, err := f.marshal(room, c)
 	if err == nil && !safe {
 		err = f.check(c, data[room:])
+	}
+	if err == nil {
+		err = f.checkEnums(data[room:], c)
 	}
 	if err != nil {
 		return nil, err

@@ -20,8 +20,9 @@ type shape struct {
 }
 
 type shapeField struct {
-	wireTypes uint8  // a bit for each one that Unmarshal accepts
-	inner     *shape // of a message, or of the entry of a map
+	wireTypes uint8                             // a bit for each one that Unmarshal accepts
+	inner     *shape                            // of a message, or of the entry of a map
+	enum      protoreflect.EnumValueDescriptors // nil unless the field is an enum
 }
 
 // shape.knows leaves groups, extensions and fields above highestInShape in doubt.
@@ -38,6 +39,8 @@ func shapeOf(d protoreflect.MessageDescriptor, known map[protoreflect.MessageDes
 		field := shapeField{wireTypes: wireTypesOf(f)}
 		if f.Message() != nil {
 			field.inner = shapeOf(f.Message(), known)
+		} else if f.Enum() != nil {
+			field.enum = f.Enum().Values()
 		}
 		s.inner = append(s.inner, field.inner)
 		switch oneof := f.ContainingOneof(); {
@@ -73,7 +76,7 @@ func wireTypesOf(f protoreflect.FieldDescriptor) uint8 {
 	return 1 << own
 }
 
-// knows reports whether the data certainly have only known fields, and are not nested deeply.
+// knows reports whether the data certainly have only known fields and enum values, and are not nested deeply.
 func (s *shape) knows(data []byte, depth int) bool {
 	for len(data) > 0 {
 		tag, n := protowire.ConsumeVarint(data)
@@ -82,7 +85,9 @@ func (s *shape) knows(data []byte, depth int) bool {
 			return false
 		}
 		data = data[n:]
-		if inner := s.fields[number].inner; inner == nil {
+		if enum := s.fields[number].enum; enum != nil {
+			n = knowsEnums(enum, wireType, data)
+		} else if inner := s.fields[number].inner; inner == nil {
 			n = protowire.ConsumeFieldValue(protowire.Number(number), wireType, data)
 		} else {
 			var content []byte

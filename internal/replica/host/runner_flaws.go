@@ -167,7 +167,7 @@ func (r *Runner) applyDiscarded(e *raftpb.Entry) error {
 	if wire.IsCommand(e) {
 		err := call("Apply", func() error {
 			r.machine.At(e.Index, e.Term)
-			return r.machine.Apply(wire.CommandIn(e), wire.ReadTag(e.Data).Strict(), nil)
+			return r.machine.Apply(wire.CommandIn(e), wire.ReadTag(e.Data), nil)
 		})
 		if err != nil {
 			return err

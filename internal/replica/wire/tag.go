@@ -32,12 +32,19 @@ func ReadTag(data []byte) Tag {
 // commands may hold fields that the program has dropped since. They ignore the bit when they read.
 const strictSeq = 1 << 63
 
+// enumsSeq is set too if the sender knows all values of the command's protobuf enums. Release 0.14 does not check that.
+// It starts its numbers with this bit clear, and ignores it when it reads.
+const enumsSeq = 1 << 62
+
 // FirstSeq turns a random number into the number of a process's first proposal. It leaves room, so
 // that the numbers never overflow.
-func FirstSeq(random uint64) uint64 { return strictSeq | random>>2 }
+func FirstSeq(random uint64) uint64 { return strictSeq | enumsSeq | random>>3 }
 
 // Strict reports whether a member must know all fields of the command with this tag.
 func (t Tag) Strict() bool { return t.Seq&strictSeq != 0 }
+
+// StrictEnums reports whether it must also know all their enum values.
+func (t Tag) StrictEnums() bool { return t.Strict() && t.Seq&enumsSeq != 0 }
 
 // TagOf returns the tag of a proposal, which names the member that proposed it. If the proposal
 // has no tag, the result is zero.

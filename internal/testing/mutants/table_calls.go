@@ -11,6 +11,22 @@ const (
 // tableCalls are mutants that break the table of a machine's calls.
 var tableCalls = []Mutant{
 	{
+		Number: "216a", Name: "unknown-enum-value-is-applied", File: "internal/replica/wire/tag.go",
+		Change:   "An old member applies a new kind of command by its own rules.",
+		Expected: rules(SingleCopy),
+		Test:     "TestCommandWithUnknownEnumValueStopsMember",
+		Old:      "return t.Strict() && t.Seq&enumsSeq != 0",
+		New:      "return false",
+	},
+	{
+		Number: "216b", Name: "stored-enum-value-is-refused", File: "internal/replica/wire/tag.go",
+		Change:   "A member stops at a command with an unknown enum value that an earlier release has committed.",
+		Expected: rules(Recovery),
+		Test:     "TestStoredCommandMayHaveAnUnknownEnumValue",
+		Old:      "return t.Strict() && t.Seq&enumsSeq != 0",
+		New:      "return t.Strict()",
+	},
+	{
 		Number: "215", Name: "half-right-machine-runs", File: "internal/replica/host/machine.go",
 		Change:   "A machine without Sync counts as one in memory, and applies all commands again after a restart.",
 		Expected: rules(AppliedOnce),
