@@ -237,3 +237,36 @@ func TestLeaderReportsFollowerAheadOfIt(t *testing.T) {
 	assert.Equal(t, 2, log.count("a follower has committed more entries than this leader holds"))
 	assert.Equal(t, 2, log.count("\n"))
 }
+
+// The leader's log has grown to the follower's commit index, but its append ends before that.
+func TestLeaderDoesNotCountTheCommitOfAnotherHistory(t *testing.T) {
+	for name, tt := range map[string]struct {
+		follower []uint64
+		commit   uint64
+	}{
+		"another history":    {follower: []uint64{1, 1, 1, 1}, commit: 3},
+		"the same, the twin": {follower: []uint64{1, 1, 2, 2}, commit: 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := startLeader(t, stored{log: []uint64{1, 1}})
+			require.NoError(t, l.Propose([]byte("x")))
+			l.handle()
+			f := startMember(t, stored{log: tt.follower, commit: 4})
+			require.NoError(t, f.Step(&raftpb.Message{Type: raftpb.MsgApp, From: 2, To: 1, Term: 2, Index: 2, LogTerm: 1}))
+			rd, err := f.Ready()
+			require.NoError(t, err)
+			f.save(rd)
+			f.Advance()
+			next, err := f.Ready()
+			require.NoError(t, err)
+			responses := append(rd.Messages, next.Messages...)
+			require.Len(t, responses, 1)
+
+			responses[0].From, responses[0].To = 2, 1
+			err = l.step(responses[0])
+			assert.Equal(t, tt.commit, l.Status().Commit)
+			assert.Equal(t, tt.commit < 4, err != nil)
+			assert.Equal(t, tt.commit < 4, l.Status().FollowerAhead != "")
+		})
+	}
+}

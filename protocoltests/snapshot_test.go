@@ -41,7 +41,11 @@ func TestSnapshotInstall(t *testing.T) {
 			l.handle()
 			tt.snap.Metadata.ConfState.Voters = []uint64{1, 2, 3, 4}
 			committed := max(tt.commit, tt.snap.Metadata.Index)
-			assert.Equal(t, []string{fmt.Sprintf("1->2 MsgAppResp term:3 index:%d", committed)},
+			response := fmt.Sprintf("1->2 MsgAppResp term:3 index:%d", committed)
+			if committed > tt.snap.Metadata.Index {
+				response += " hint:3/0" // the term of the committed entry
+			}
+			assert.Equal(t, []string{response},
 				l.receive(&raftpb.Message{Type: raftpb.MsgSnap, From: 2, Term: 3, Snapshot: tt.snap}))
 			s := l.Status()
 			assert.Equal(t, committed, s.Commit)

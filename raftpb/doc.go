@@ -34,7 +34,7 @@
 //	                    follower_commit: a permit, without entries or a response: the
 //	                    receiver may commit up to index, as far as its log is durable
 //	MsgAppResp          accepted: index: the last index that matches the leader's
-//	                    log and is durable;
+//	                    log and is durable, logTerm: if not 0, that entry's term;
 //	                    reject: index: the previous index that was rejected,
 //	                    rejectHint, logTerm: where the leader should search next;
 //	                    epoch

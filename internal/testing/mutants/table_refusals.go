@@ -107,7 +107,15 @@ var tableRefusals = []Mutant{
 		New:      `if false {`,
 	},
 	{
-		Number: "1135", Name: "follower-ahead-is-not-reported", File: "replication.go",
+		Number: "1135b", Name: "commit-of-another-history-counts", File: "replication.go",
+		Test:     "TestLeaderDoesNotCountTheCommitOfAnotherHistory",
+		Change:   "A leader whose log has grown to a follower's commit index commits entries that only it has.",
+		Expected: rules(CommittedIsDurable),
+		Old:      "m.LogTerm != 0 && m.Index > r.log.committed",
+		New:      "false",
+	},
+	{
+		Number: "1135a", Name: "follower-ahead-is-not-reported", File: "replication.go",
 		Test:     "TestLeaderReportsFollowerAheadOfIt",
 		Change:   "A leader whose followers have committed more than it holds stalls silently.",
 		Expected: rules(Liveness),

@@ -115,7 +115,7 @@ var tableReplication = []Mutant{
 		Change: "A follower acknowledges its own last index, not that of the append. The leader counts entries that were never " +
 			"compared.",
 		Expected: rules(MatchTruth),
-		Old:      `resp.Index, resp.Epoch = index, m.Epoch`,
+		Old:      `resp.Index, resp.Epoch = id.index, m.Epoch`,
 		New:      `resp.Index, resp.Epoch = r.log.last(), m.Epoch`,
 	},
 	{
