@@ -51,18 +51,19 @@ type command struct {
 // commands returns all subcommands. Without a subcommand, the program runs members.
 func commands() map[string]command {
 	return map[string]command{
-		"put":     {putUsage, 1, 2, "expected a key and at most one value as arguments", putCommand},
-		"get":     {getUsage, 1, 1, "expected exactly one key as argument", getCommand},
-		"del":     {delUsage, 1, 1, "expected exactly one key as argument", delCommand},
-		"list":    {listUsage, 0, 1, "expected at most one prefix as argument", listCommand},
-		"members": {membersUsage, 0, 3, "unexpected arguments", membersCommand},
-		"health":  {healthUsage, 0, 0, "", healthCommand},
-		"status":  {statusUsage, 0, 0, "", statusCommand},
-		"bench":   {benchUsage, 0, 0, "", benchCommand},
-		"backup":  {backupUsage, 1, 1, "expected exactly one file as argument", backupCommand},
-		"restore": {restoreUsage, 1, 1, "expected exactly one file as argument", restoreCommand},
-		"certs":   {certsUsage, 0, 0, "", certsCommand},
-		"version": {versionUsage, 0, 0, "", versionCommand},
+		"put":       {putUsage, 1, 2, "expected a key and at most one value as arguments", putCommand},
+		"get":       {getUsage, 1, 1, "expected exactly one key as argument", getCommand},
+		"del":       {delUsage, 1, 1, "expected exactly one key as argument", delCommand},
+		"list":      {listUsage, 0, 1, "expected at most one prefix as argument", listCommand},
+		"members":   {membersUsage, 0, 3, "unexpected arguments", membersCommand},
+		"bootstrap": {bootstrapUsage, 0, 0, "", bootstrapCommand},
+		"health":    {healthUsage, 0, 0, "", healthCommand},
+		"status":    {statusUsage, 0, 0, "", statusCommand},
+		"bench":     {benchUsage, 0, 0, "", benchCommand},
+		"backup":    {backupUsage, 1, 1, "expected exactly one file as argument", backupCommand},
+		"restore":   {restoreUsage, 1, 1, "expected exactly one file as argument", restoreCommand},
+		"certs":     {certsUsage, 0, 0, "", certsCommand},
+		"version":   {versionUsage, 0, 0, "", versionCommand},
 	}
 }
 

@@ -74,6 +74,20 @@ func printMembers(ctx context.Context, c *client.Client, s streams) error {
 	return w.Flush()
 }
 
+const bootstrapUsage = `raftexample bootstrap lets a new cluster begin. Members on loopback do not need
+it. Run it once, never from a start script: if a cluster that has run before
+asks for it, its volumes are missing.
+
+List all members in --endpoints. The command fails if one of them has data, or
+does not respond. The request lasts until the first of them stops.
+` + remoteUsage
+
+func bootstrapCommand(set *flag.FlagSet) task {
+	return asking(remoteFlags(set), func(ctx context.Context, c *client.Client, _ []string, _ streams) error {
+		return c.Bootstrap(ctx)
+	})
+}
+
 const healthUsage = `raftexample health fails unless the member is healthy. Use it in health checks.
 
   --endpoints 127.0.0.1:12380   the default for this command; all endpoints must

@@ -13,6 +13,7 @@ const usage = `raftexample is a replicated, linearizable key-value store over HT
   raftexample --id N --cluster L   start or restart one member
   raftexample COMMAND              run a client or administration command:
 
+    bootstrap             let a new cluster begin, once (not needed on loopback)
     put, get, del, list   write, read, delete and list keys
     status, health        show all members' status; check the health of one
     members               list, add, promote, move, remove; transfer leadership
@@ -25,8 +26,8 @@ const usage = `raftexample is a replicated, linearizable key-value store over HT
 
 Examples:
   raftexample --id 1 --cluster 1=http://a:12379,2=http://b:12379 --insecure
+  raftexample bootstrap --endpoints a:12380,b:12380
   raftexample put greeting hello
-  raftexample status --endpoints a:12380,b:12380
   raftexample members add 3 http://c:12379 --learner
   curl http://127.0.0.1:12380/kv/greeting       also /status, /members, /healthz
 `

@@ -136,6 +136,11 @@ func (c *cluster) begin(ctx context.Context) error {
 			return err
 		}
 	}
+	if c.all()[0].spec.Proxy == "" { // without a proxy, the members are beyond loopback
+		if err := c.insist(ctx, http.MethodPost, "/bootstrap", ""); err != nil {
+			return err
+		}
+	}
 	return c.awaitHealth(ctx, time.Minute)
 }
 

@@ -206,7 +206,7 @@ func (c *Client) Status(ctx context.Context, endpoint string) (api.Status, error
 // MemberStatus returns the state of the member at the endpoint, and the version of its program. It
 // sends the request only once.
 func (c *Client) MemberStatus(ctx context.Context, endpoint string) (status MemberStatus, err error) {
-	a, err := c.once(ctx, endpoint, "/status")
+	a, err := c.once(ctx, endpoint, http.MethodGet, "/status")
 	if err == nil {
 		err = json.Unmarshal(a.body, &status)
 	}
@@ -216,16 +216,28 @@ func (c *Client) MemberStatus(ctx context.Context, endpoint string) (status Memb
 // Health returns nil if the member at the endpoint belongs to the cluster and knows a leader.
 // Otherwise it returns the reason. It sends the request only once.
 func (c *Client) Health(ctx context.Context, endpoint string) error {
-	a, err := c.once(ctx, endpoint, "/healthz")
+	a, err := c.once(ctx, endpoint, http.MethodGet, "/healthz")
 	if err == nil && !json.Valid(a.body) {
 		err = fmt.Errorf("%s: %w", endpoint, notAMember("200 OK", a.body))
 	}
 	return err
 }
 
-// once sends a GET request to one endpoint, without retries. Errors include the endpoint.
-func (c *Client) once(ctx context.Context, endpoint, path string) (answer, error) {
-	a, err := c.alone(ctx, endpoint, request{method: http.MethodGet, path: path})
+// Bootstrap lets a new cluster begin, and does not wait for that. It fails without effect unless every
+// endpoint responds, and is an initial member with an empty directory.
+func (c *Client) Bootstrap(ctx context.Context) error {
+	for _, endpoint := range c.cfg.Endpoints {
+		if _, err := c.once(ctx, endpoint, http.MethodPost, "/bootstrap?check=true"); err != nil {
+			return err
+		}
+	}
+	_, err := c.once(ctx, c.cfg.Endpoints[0], http.MethodPost, "/bootstrap")
+	return err
+}
+
+// once sends a request to one endpoint, without retries. Errors include the endpoint.
+func (c *Client) once(ctx context.Context, endpoint, method, path string) (answer, error) {
+	a, err := c.alone(ctx, endpoint, request{method: method, path: path})
 	if err != nil {
 		err = attemptsError{endpoints: []string{endpoint}, last: []error{err}}
 	}

@@ -1,4 +1,7 @@
 # Three members on one machine, for trials: docker compose -f raftexample/deploy/compose.yml up
+# After the first start, and only then, run this in another terminal:
+#   docker compose -f raftexample/deploy/compose.yml exec member1 \
+#     /raftexample bootstrap --endpoints member1:12380,member2:12380,member3:12380
 #
 # --insecure is acceptable here: the network contains only the members, and only this machine can
 # reach the ports for clients. With several machines, use TLS: see raftexample/docs/security.md.

@@ -52,6 +52,9 @@ type Options struct {
 	// Ready returns nil if requests can be served, otherwise the reason why not. Until Ready
 	// returns nil, the Store is not called. Default: requests are always served.
 	Ready func() error
+	// Bootstrap serves POST /bootstrap, even while Ready returns an error. With check, it must change
+	// nothing. Default: there is no such route.
+	Bootstrap func(check bool) error
 	// Metrics serves /metrics. Default: there is no such route.
 	Metrics http.Handler
 	// Cluster returns the state of all members. The routes "/" and "/cluster" exist only if it is
@@ -136,6 +139,9 @@ func (h *Handler) routes() {
 	h.mux.Handle("/backup", h.serve(methods{http.MethodGet: simple(h.getBackup)}))
 	h.mux.Handle("/status", h.serve(methods{http.MethodGet: simple(h.getStatus)}))
 	h.mux.Handle("/healthz", h.serve(methods{http.MethodGet: simple(h.getHealth)}))
+	if h.opts.Bootstrap != nil {
+		h.mux.Handle(bootstrapPath, h.serve(methods{http.MethodPost: bodiless(h.postBootstrap)}))
+	}
 	h.mux.Handle("/", h.serve(nil))
 }
 
@@ -147,7 +153,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h *Handler) route(w http.ResponseWriter, r *http.Request) {
-	if err := h.opts.Ready(); err != nil {
+	if err := h.opts.Ready(); err != nil && r.URL.Path != bootstrapPath {
 		h.fail(w, r, errorf(http.StatusServiceUnavailable, "%v", err))
 		return
 	}

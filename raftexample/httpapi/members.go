@@ -71,6 +71,17 @@ func (h *Handler) postLeader(ctx context.Context, w http.ResponseWriter, r *http
 	return h.change(ctx, w, func(ctx context.Context) error { return h.store.TransferLeader(ctx, id) })
 }
 
+const bootstrapPath = "/bootstrap"
+
+func (h *Handler) postBootstrap(ctx context.Context, w http.ResponseWriter, r *http.Request) error {
+	q := query(r, "check")
+	check := q.boolean("check")
+	if q.err != nil {
+		return q.err
+	}
+	return h.change(ctx, w, func(context.Context) error { return h.opts.Bootstrap(check) })
+}
+
 // change sets a time limit, and calls the given function, which changes the members or the leader.
 // If the function succeeds, change answers with status 204.
 func (h *Handler) change(ctx context.Context, w http.ResponseWriter, make func(context.Context) error) error {

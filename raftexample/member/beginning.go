@@ -96,6 +96,9 @@ func (m *Member) awaitAdmission(ctx context.Context) error {
 	var told time.Time
 	for {
 		answers := m.introduce(ctx, in.others)
+		if ctx.Err() != nil && len(in.silent) == 0 {
+			return fmt.Errorf("startup was interrupted: %w", ctx.Err())
+		}
 		if ctx.Err() != nil {
 			return fmt.Errorf("startup was interrupted while waiting for a response from members %v: %w", in.silent, ctx.Err())
 		}
@@ -103,7 +106,8 @@ func (m *Member) awaitAdmission(ctx context.Context) error {
 			return err
 		}
 		m.forgetRemoved(ctx, &in)
-		if in.done(me.Joined) {
+		unasked := !me.Joined && m.needsRequest(answers)
+		if in.done(me.Joined) && !unasked {
 			return m.record.update(func(me *identity) {
 				me.Admitted = true
 				if !me.Joined {
@@ -111,16 +115,23 @@ func (m *Member) awaitAdmission(ctx context.Context) error {
 				}
 			})
 		}
-		m.waitFor(in.missing())
+		if unasked {
+			m.waitFor(noRequest)
+		} else {
+			m.waitFor(in.missing())
+		}
 		if time.Since(told) >= introductionLogPause {
 			told = time.Now()
-			m.logWaiting(&in)
+			m.logWaiting(&in, unasked)
 		}
 		_ = notify.Sleep(ctx, introductionPause)
 	}
 }
 
-func (m *Member) logWaiting(in *introduction) {
+func (m *Member) logWaiting(in *introduction, unasked bool) {
+	if unasked {
+		m.log.Warn(noRequest, "dir", m.cfg.Dir)
+	}
 	switch {
 	case errors.Is(in.why, errOtherCluster):
 		m.log.Warn("waiting for members that have a different cluster name: to join them, restart this member with "+
@@ -129,7 +140,7 @@ func (m *Member) logWaiting(in *introduction) {
 	case len(in.silent) > 0:
 		m.log.Info("startup is waiting until most of the other members know this new one: they must register its data "+
 			"directory, so that a later loss of its data can be detected", "missing", in.silent, "why", in.why)
-	default:
+	case !unasked:
 		m.log.Info("waiting for a running member to send the list of members")
 	}
 }

@@ -80,6 +80,7 @@ func (m *Member) serveClients() {
 	m.store = &store{id: m.cfg.ID, cluster: m.cfg.ClusterName, room: m.room, shortage: &m.shortage, peers: m.peers}
 	clients := httpapi.New(m.store, httpapi.Options{
 		Ready:     m.ready,
+		Bootstrap: m.requestBootstrap,
 		Timeout:   m.cfg.RequestTimeout,
 		Logger:    m.log,
 		Token:     m.security.token,

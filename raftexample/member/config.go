@@ -113,6 +113,8 @@ func (c Config) withDefaults() (Config, error) {
 		return c, usagef("a member id must be a positive integer")
 	case c.Dir == "":
 		return c, usagef("no data directory is given")
+	case hasTilde(c.Dir) && !c.Join && !c.hasData():
+		return c, usagef("data directory %s is empty and names a directory ~, which only a shell expands: write the path in full", c.Dir)
 	case c.ClientAddr == "" && c.ClientListener == nil:
 		return c, usagef("no address for clients is given")
 	case c.TLS.Enabled() && (c.TLS.Cert == "" || c.TLS.Key == "" || c.TLS.CA == ""):

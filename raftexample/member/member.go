@@ -44,13 +44,14 @@ type Member struct {
 	clientListener, peerListener net.Listener
 	clientServer, peerServer     *http.Server
 	// serving is the context of all requests. It ends when unfinished requests must be aborted.
-	serving  context.Context
-	cutShort context.CancelCauseFunc
-	servers  sync.WaitGroup
-	forPeers atomic.Pointer[http.ServeMux] // serves peers; nil until the member has started
-	starting atomic.Pointer[string]        // why clients are not served yet; nil once they are
-	store    *store                        // store.Node is set after the member has started
-	failed   chan error                    // receives the error of an HTTP server that has failed
+	serving   context.Context
+	cutShort  context.CancelCauseFunc
+	servers   sync.WaitGroup
+	forPeers  atomic.Pointer[http.ServeMux] // serves peers; nil until the member has started
+	starting  atomic.Pointer[string]        // why clients are not served yet; nil once they are
+	requested atomic.Bool                   // whether this process was asked to bootstrap a cluster
+	store     *store                        // store.Node is set after the member has started
+	failed    chan error                    // receives the error of an HTTP server that has failed
 
 	stopWatchers context.CancelFunc
 	watchers     sync.WaitGroup // background goroutines that run until the member stops
@@ -64,7 +65,8 @@ type Member struct {
 
 // Start starts a member with its data directory. The member is part of a new cluster, joins an
 // existing one, or restarts from its data. Start waits until the member can listen at its address.
-// With a new data directory, it also waits until a majority of the others knows the member. ctx
+// With a new data directory, it also waits until a majority of the others knows the member. A new
+// cluster with a peer URL beyond loopback also waits until one member gets POST /bootstrap. ctx
 // limits only these waits. After an error, nothing is left running. The error matches ErrUsage if
 // the configuration must be changed, raftnode.ErrRemoved if the member was removed, and
 // storage.ErrCorrupt if its data are damaged.

@@ -57,4 +57,12 @@ var tableBootstrap = []Mutant{
 		Old:      "!traced || len(t.Stays) > 0",
 		New:      "!traced || len(t.Stays) >= 0",
 	},
+	{
+		Number: "727", Name: "store-bootstraps-unasked", File: "raftexample/member/beginning.go",
+		Change:   "Members of raftexample with empty directories begin a cluster without a request.",
+		Expected: rules(OneHistory),
+		Test:     "TestClusterBeginsOnce",
+		Old:      "in.done(me.Joined) && !unasked {",
+		New:      "in.done(me.Joined) {",
+	},
 }
