@@ -5,10 +5,13 @@ package replica_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -18,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/replica/disk"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
@@ -534,4 +538,85 @@ func TestMembersCompareAfterAnOlderCopy(t *testing.T) {
 			c.expect(tt.want)
 		})
 	}
+}
+
+// A minority has diverged. Whatever happens next, no member gives a wrong answer, and no good member refuses.
+func TestDivergenceUnderRandomFaults(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	for seed := range uint64(tier.Size(4, 60)) {
+		runInBubble(t, fmt.Sprint(seed), func(t *testing.T) {
+			random, bad := rand.New(rand.NewPCG(seed, 1)), 1+seed%2
+			all := servers(int(2*bad + 1))
+			c := newAudit(t, len(all), smallLog, func(cfg *replica.Config) { cfg.Quiesce = seed%4 > 1 })
+			time.Sleep(5 * time.Second)
+			c.spoil(all[:bad]...)
+			c.findDifference(1)
+			for range 40 {
+				c.disturb(random, all[random.IntN(len(all))])
+				for _, id := range slices.DeleteFunc(slices.Clone(all), func(id uint64) bool { return !c.Running(id) }) {
+					err := c.Member(id).Read(within(t, 200*time.Millisecond), func(a audited) { assert.Equal(t, 1, a.Counters["visits"], id) })
+					require.False(t, id > bad && errors.Is(err, replica.ErrDiverged), "member %d: %v", id, err)
+				}
+			}
+			c.Heal()
+			c.restart(all...)
+			good := c.Member(bad + 1)
+			require.NoError(t, good.Read(c.ctx(), func(audited) {}))
+			require.NoError(t, good.Restore(c.ctx(), bytes.NewReader(c.backup(bad+1)), c.create("")))
+			c.expect("11111"[:len(all)])
+		})
+	}
+}
+
+// disturb does one thing with a member. The calls may fail.
+func (c *audit) disturb(random *rand.Rand, id uint64) {
+	ctx := within(c.t, 3*time.Second)
+	switch action := random.IntN(7); {
+	case !c.Running(id):
+		c.Start(id)
+	case action == 0:
+		c.Crash(id)
+	case action == 1:
+		c.CutOff(id)
+	case action == 2:
+		c.Heal()
+	case action == 3:
+		_ = c.Member(id).Lead(ctx, id)
+	case action == 4:
+		_ = c.Member(id).Verify(ctx)
+	default:
+		for range 50 {
+			_, _ = c.Member(id).Do(ctx, Add{"other", 1})
+		}
+	}
+}
+
+func TestDivergenceConcernsOneGroupOfAHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := rafttest.NewNetwork(t, 3)
+		var host *replica.Host
+		var members [2]auditedMember // those of the last host
+		for _, id := range servers(3) {
+			host = n.StartHost(id)
+			for i := range members {
+				m, err := replica.Start(t.Context(), host, replica.Group{ID: uint64(i + 1)}, audited{Counters: Counters{}, digests: new(atomic.Int64)})
+				require.NoError(t, err)
+				members[i] = m
+			}
+		}
+		ctx, file := within(t, time.Minute), filepath.Join(n.Dir(3), "replica.findings-1")
+		require.NoError(t, members[0].Read(ctx, func(a audited) { a.Counters["visits"]++ }))
+		require.ErrorIs(t, members[0].Verify(ctx), replica.ErrDiverged)
+		synctest.Wait()
+		assert.ErrorIs(t, members[0].Read(ctx, func(audited) {}), replica.ErrDiverged)
+		assert.NoError(t, members[1].Read(ctx, func(audited) {}))
+
+		require.NoError(t, members[0].Close())
+		_, err := disk.ReadFile(n.Disk(3), file)
+		require.NoError(t, err)
+		require.NoError(t, host.Remove(1))
+		_, err = disk.ReadFile(n.Disk(3), file)
+		assert.ErrorIs(t, err, os.ErrNotExist)
+	})
 }

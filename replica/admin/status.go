@@ -298,7 +298,7 @@ func (v *view) member(known replica.MemberStatus) Member {
 	switch {
 	case seen.Diverged:
 		m.State = StateDiverged
-		m.Problem = "the member's state differed from that of most members at the last comparison, so it refuses reads and commands"
+		m.Problem = "the member's state differed from that of other members at the last comparison, so it refuses reads and commands"
 	case seen.Disputed:
 		m.State = StateDiverged
 		m.Problem = "the member's state differed from that of another one at the last comparison; it still serves, " +
