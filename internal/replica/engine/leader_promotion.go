@@ -25,7 +25,7 @@ func (g *Group) askCandidates() {
 
 // promote is called when the machine of a member has reported the state.
 func (g *Group) promote(id uint64) {
-	if _, candidate := g.members.Candidates[id]; candidate && !g.HasDiverged(id) && g.health.CaughtUp(g.facts().Member(id)) {
+	if _, candidate := g.members.Candidates[id]; candidate && !g.hasDiverged(id) && g.health.CaughtUp(g.facts().Member(id)) {
 		g.belong(belonging.CaughtUp{Candidate: id})
 	}
 }

@@ -104,8 +104,16 @@ func (v *verifying) isMarked(id uint64) bool { return v.finding(id).Mark == comp
 
 var errMarkedSender = errors.New("replica: the sender of the snapshot may have diverged")
 
-// HasDiverged reports whether a member is known to refuse answers.
-func (g *Group) HasDiverged(id uint64) bool { return g.verifying.finding(id).Refuses() }
+// hasDiverged reports whether a member is known to refuse answers.
+func (g *Group) hasDiverged(id uint64) bool { return g.verifying.finding(id).Refuses() }
+
+// BarredAt returns the index of the comparison that keeps a new member from being promoted, or 0.
+func (g *Group) BarredAt(id uint64) uint64 {
+	if !g.members.Adding(id) || !g.hasDiverged(id) {
+		return 0
+	}
+	return g.verifying.finding(id).Index
+}
 
 // hasMark reports whether a present member has this mark.
 func (v *verifying) hasMark(n *node, mark comparison.Mark) bool {

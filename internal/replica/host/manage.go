@@ -160,9 +160,7 @@ func (m *Member) add(ctx context.Context, id uint64, address string, former uint
 	if err != nil {
 		return err
 	}
-	if m.isDivergedNewcomer(ctx, id) {
-		_ = m.Verify(ctx) // the mark is from an earlier call, and the member may have been corrected since
-	}
+	earlier := m.newcomerMark(ctx, id).index
 	w := watchdog{member: m, need: needsLog, operator: true, other: id, mayBeDown: true}
 	for current := false; ; {
 		v, changed := m.now()
@@ -185,10 +183,9 @@ func (m *Member) add(ctx context.Context, id uint64, address string, former uint
 			return nil
 		case known && !v.Members.Adding(id):
 			return m.settle(ctx, how.Force)
-		case m.isDivergedNewcomer(ctx, id):
-			return engine.UnknownOutcome(fmt.Errorf("%w: member %d at %s has another state than the cluster after the same commands, "+
-				"so it stays without a vote until a comparison agrees. Remove it, or correct its state machine. If the cluster's state "+
-				"machines held data before Open, take a backup of a member with that data, and restore it", engine.ErrDiverged, id, address))
+		}
+		if err := m.checkNewcomer(ctx, id, earlier); err != nil {
+			return engine.UnknownOutcome(fmt.Errorf("member %d at %s %w", id, address, err))
 		}
 		select {
 		case <-changed:
@@ -202,11 +199,6 @@ func (m *Member) add(ctx context.Context, id uint64, address string, former uint
 			return engine.UnknownOutcome(m.err)
 		}
 	}
-}
-
-// isDivergedNewcomer reports whether a comparison keeps a member from being promoted.
-func (m *Member) isDivergedNewcomer(ctx context.Context, id uint64) bool {
-	return query(m, ctx.Done(), func(*engine.Engine) bool { return m.group.View().Members.Adding(id) && m.group.HasDiverged(id) })
 }
 
 // beginAdding proposes the first change of add, unless the member has its role or is getting it. It returns that role.

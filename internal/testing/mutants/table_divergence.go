@@ -63,7 +63,7 @@ var tableDivergence = []Mutant{
 		Change:   "A new member with another state becomes a voter.",
 		Test:     "TestNewcomerThatDiffersFailsAdd",
 		Expected: rules(Linearizability),
-		Old:      `candidate && !g.HasDiverged(id) &&`,
+		Old:      `candidate && !g.hasDiverged(id) &&`,
 		New:      `candidate &&`,
 	},
 	{
