@@ -3,7 +3,7 @@ package mutants
 // tableGuards holds mutants of the checks that keep an operator's mistake from losing data.
 var tableGuards = []Mutant{
 	{
-		Number: "860", Name: "last-intact-state-removed", File: "internal/replica/engine/leader_copies.go",
+		Number: "740", Name: "last-intact-state-removed", File: "internal/replica/engine/leader_copies.go",
 		Change:   "The leader removes the only member that could repair the others.",
 		Expected: []string{Recovery},
 		Old:      "	if len(leaving) == 0 {",
@@ -11,7 +11,7 @@ var tableGuards = []Mutant{
 		Test:     "TestRemovalKeepsTheLastIntactState",
 	},
 	{
-		Number: "861", Name: "silence-taken-for-intact-state", File: "internal/replica/engine/leader_copies.go",
+		Number: "741", Name: "silence-taken-for-intact-state", File: "internal/replica/engine/leader_copies.go",
 		Change:   "A member counts as intact although it has not said so. Its report may be under way.",
 		Expected: []string{Recovery},
 		Old:      "		return copyUnknown\n",
@@ -19,7 +19,7 @@ var tableGuards = []Mutant{
 		Test:     "TestRemovalKeepsTheLastIntactState",
 	},
 	{
-		Number: "862", Name: "old-leader-trusted-with-removal", File: "internal/replica/engine/leader_changes.go",
+		Number: "742", Name: "old-leader-trusted-with-removal", File: "internal/replica/engine/leader_changes.go",
 		Change:   "A follower leaves the check for the last intact state to a leader that lacks it.",
 		Expected: []string{Recovery},
 		Old:      "lead == raft.None || g.engine.isCurrent(lead) {",
@@ -27,7 +27,7 @@ var tableGuards = []Mutant{
 		Test:     "TestFollowerKeepsTheLastIntactStateUnderALeaderOfTheLastRelease",
 	},
 	{
-		Number: "863", Name: "failed-group-deleted", File: "internal/replica/host/groups.go",
+		Number: "743", Name: "failed-group-deleted", File: "internal/replica/host/groups.go",
 		Change:   "Host.Remove deletes the only copy of a group that has failed.",
 		Expected: []string{Recovery},
 		Old:      "	case !hasData || givenUp || force:",
@@ -35,7 +35,7 @@ var tableGuards = []Mutant{
 		Test:     "TestHostKeepsWhatMayBeTheOnlyCopy",
 	},
 	{
-		Number: "864", Name: "recovery-beside-running-members", File: "internal/replica/host/recover_running.go",
+		Number: "744", Name: "recovery-beside-running-members", File: "internal/replica/host/recover_running.go",
 		Change:   "A recovery finds no running member, and makes a second cluster.",
 		Expected: []string{Recovery},
 		Old:      "		return !listens\n",
@@ -43,7 +43,7 @@ var tableGuards = []Mutant{
 		Test:     "TestRecoverLooksForRunningMembers",
 	},
 	{
-		Number: "865", Name: "former-cluster-answers", File: "internal/replica/belonging/split.go",
+		Number: "745", Name: "former-cluster-answers", File: "internal/replica/belonging/split.go",
 		Change:   "The former cluster goes on after it has met the recovered member, so both acknowledge commands.",
 		Expected: []string{OneHistory},
 		Old:      "\t\ts.markMet(host)\n",
@@ -51,7 +51,7 @@ var tableGuards = []Mutant{
 		Test:     "TestFormerClusterRefusesUntilItRemovesTheRecoveredMember",
 	},
 	{
-		Number: "866", Name: "split-forgotten-at-restart", File: "internal/replica/belonging/split_marks.go",
+		Number: "746", Name: "split-forgotten-at-restart", File: "internal/replica/belonging/split_marks.go",
 		Change:   "The mark of a recovered member is not stored.",
 		Expected: []string{OneHistory},
 		Old:      "changed.SplitBy = maps.Clone(s.recovery.splitBy)",
@@ -59,7 +59,7 @@ var tableGuards = []Mutant{
 		Test:     "TestFormerClusterRefusesUntilItRemovesTheRecoveredMember",
 	},
 	{
-		Number: "867", Name: "split-told-only-once", File: "internal/replica/belonging/state.go",
+		Number: "747", Name: "split-told-only-once", File: "internal/replica/belonging/state.go",
 		Change:   "A member that was down at the meeting with the recovered member never learns of it.",
 		Expected: []string{OneHistory},
 		Old:      "\t\ts.tellMarks(f.From)\n",
@@ -67,7 +67,7 @@ var tableGuards = []Mutant{
 		Test:     "TestMemberThatHasMetNoRecoveredOneLearnsOfIt",
 	},
 	{
-		Number: "868", Name: "running-recovered-member-removed", File: "internal/replica/engine/leader_split.go",
+		Number: "748", Name: "running-recovered-member-removed", File: "internal/replica/engine/leader_split.go",
 		Change:   "The former cluster removes the recovered member while that runs, and both go on.",
 		Expected: []string{OneHistory},
 		Old:      "\t\treturn refusedSplit\n",
@@ -75,7 +75,7 @@ var tableGuards = []Mutant{
 		Test:     "TestFormerClusterRefusesUntilItRemovesTheRecoveredMember",
 	},
 	{
-		Number: "869", Name: "recovered-member-replaced-unasked", File: "internal/replica/belonging/converge.go",
+		Number: "749", Name: "recovered-member-replaced-unasked", File: "internal/replica/belonging/converge.go",
 		Change:   "With Peers, an empty directory on the recovered server lets the former cluster go on.",
 		Expected: []string{OneHistory},
 		Old:      "\t\tif s.IsSplit() { //",
