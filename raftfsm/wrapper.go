@@ -155,6 +155,10 @@ type Machine struct {
 // To have its Apply called instead, pass struct{ raft.FSM }{fsm}.
 func New(fsm raft.FSM) *Machine { return &Machine{fsm: fsm, sinkIDs: &sinkIDs{}} }
 
+// WrappedFSM returns the argument of [New]. With it, replica.Open notices an FSM that is a replica.Persistent or a
+// replica.Digester, although the state machine is not.
+func (m *Machine) WrappedFSM() any { return m.fsm }
+
 // Progress returns the wrapper's index and term bookkeeping. If your type embeds Machine and implements
 // replica.Persistent, its Commit must store this value with the state. Pass it to [Machine.Resume] after a restart.
 func (m *Machine) Progress() Progress { return m.progress }

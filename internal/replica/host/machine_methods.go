@@ -71,7 +71,28 @@ func CheckMethods[C any](machine any) error {
 	if mistake := findMistake(reflect.TypeOf(machine), optionalMethods[C](machine), has[Persistent](machine)); mistake != "" {
 		return fmt.Errorf("%w: the state machine %T %s. If the method has another purpose, rename it", engine.ErrConfig, machine, mistake)
 	}
-	return nil
+	return checkWrapped(machine)
+}
+
+// checkWrapped refuses a raftfsm.Machine that hides a whole optional interface of its FSM. Single methods prove nothing
+// there, because the FSM was written for another library.
+func checkWrapped(machine any) error {
+	var fsm any
+	if wrapper, ok := machine.(interface{ WrappedFSM() any }); ok {
+		_ = call("WrappedFSM", func() error { fsm = wrapper.WrappedFSM(); return nil }) // rafttest passes a nil machine first
+	}
+	digests := func(m any) bool { return cmp.Or(FindExtras(m), &Extras{}).Digest != nil }
+	var hidden string
+	switch {
+	case has[Persistent](fsm) && !has[Persistent](machine):
+		hidden = "Applied, Commit and Sync of replica.Persistent"
+	case digests(fsm) && !digests(machine):
+		hidden = "Digest of replica.Digester"
+	default:
+		return nil
+	}
+	return fmt.Errorf("%w: the FSM %T has %s, but %T does not pass such calls on: define that on a type that embeds "+
+		"*raftfsm.Machine, and pass a value of this type", engine.ErrConfig, fsm, hidden, machine)
 }
 
 func findMistake(typ reflect.Type, methods []optional, persistent bool) string {
