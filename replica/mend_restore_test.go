@@ -144,11 +144,11 @@ func TestMendFindsItsSnapshotAfterARestart(t *testing.T) {
 		full.Store(true)
 		c.report(3)
 		c.neededRoom(3)
-		c.Crash(1)
-		c.Crash(3)
+		for id := range c.machines {
+			c.Crash(id)
+		}
 		full.Store(false)
-		c.Start(3)
-		c.requireCount(3)
+		require.NoError(t, c.Start(3).ReadLocal(within(t, time.Minute), func(r *rotting) { assert.Equal(t, c.count, r.count) }))
 	})
 }
 
