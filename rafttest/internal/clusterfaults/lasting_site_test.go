@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -178,7 +179,11 @@ func (s *site) status(id uint64) (status admin.Status) {
 func (s *site) isWell() error {
 	for _, id := range s.ids {
 		status, ready := s.status(id), s.get(id, "ready")
-		if status.Level != admin.OK || status.Spare != len(s.ids)/2 || len(status.Members) != len(s.ids) || ready != yes {
+		spare := len(s.ids) / 2
+		if strings.Contains(status.Summary, "a leader is being elected") || strings.Contains(status.Summary, "no leader is known") {
+			spare = 0
+		}
+		if status.Level != admin.OK || status.Spare != spare || len(status.Members) != len(s.ids) || ready != yes {
 			return fmt.Errorf("server %d says %s: %s %q; its probe says %s", id, status.Level, status.Summary, status.Advice, ready)
 		}
 	}
