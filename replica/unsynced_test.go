@@ -195,6 +195,7 @@ func (c *cachedCluster) restart(power bool, meanwhile func(id uint64)) {
 // requireUsual checks that snapshots need no copy of the state, and a start no restore.
 func (c *cachedCluster) requireUsual() {
 	c.t.Helper()
+	assert.Empty(c.t, statusOf(c.Member(1)).Notice)
 	c.set(func(m *cached) { m.snapshots, m.restores = 0, 0 })
 	c.compact(nil)
 	c.restart(true, nil)
@@ -215,7 +216,11 @@ func TestFailedWriteOfTheMachineLosesNoCommand(t *testing.T) {
 	t.Parallel()
 	cure := func(m *cached) { m.syncErr, m.commitErr = nil, nil }
 	for name, fault := range map[string]func(*cachedCluster){
-		"Sync": func(c *cachedCluster) { c.failSyncs(syscall.EIO); c.set(cure) },
+		"Sync": func(c *cachedCluster) {
+			c.failSyncs(syscall.EIO)
+			c.set(cure)
+			assert.Contains(c.t, statusOf(c.Member(1)).Notice, "files may lack commits")
+		},
 		"Sync, and a new process": func(c *cachedCluster) {
 			c.failSyncs(syscall.EIO)
 			c.restart(false, func(uint64) { c.set(cure) })

@@ -11,11 +11,21 @@ func (e *Engine) SetUnsynced(g *Group, unsynced bool) {
 	e.touch(g)
 }
 
+const unsyncedText = "files may lack commits, because its Sync or Commit has failed; snapshots now hold the whole state, " +
+	"and need that much disk space: check the disk, and restart the member after its next snapshot"
+
 func (g *Group) warnOfUnsynced() {
 	if g.snapshots.unsynced {
-		g.logger.Warn("the state machine's files may lack commits, because its Sync or Commit has failed; snapshots now " +
-			"hold the whole state, and need that much disk space: check the disk, and restart the member after its next snapshot")
+		g.logger.Warn("the state machine's " + unsyncedText)
 	}
+}
+
+// describeUnsynced returns a sentence for Status.Notice, or "". It is no warning, because the member works, and loses nothing.
+func (s *snapshots) describeUnsynced() string {
+	if !s.unsynced {
+		return ""
+	}
+	return "On this member, the state machine's " + unsyncedText
 }
 
 // omitsState reports whether the machine's files stand in for the state in a snapshot.
