@@ -195,12 +195,13 @@ func TestSnapshotWithAnUnexplainedConfigurationIsRefused(t *testing.T) {
 			l.note(l.batch.SetConfState(l.group(), index, &raftpb.ConfState{Voters: voters}))
 		}
 	}
-	receive := func(voters ...uint64) step {
-		meta := &raftpb.SnapshotMetadata{Index: 3, Term: 1, ConfState: &raftpb.ConfState{Voters: voters}}
+	receiveAt := func(index uint64, voters ...uint64) step {
+		meta := &raftpb.SnapshotMetadata{Index: index, Term: 1, ConfState: &raftpb.ConfState{Voters: voters}}
 		return func(l *changingLog) {
 			require.NoError(l.t, l.batch.Save(l.group(), &raftpb.Snapshot{Metadata: meta}, nil, nil))
 		}
 	}
+	receive := func(voters ...uint64) step { return receiveAt(3, voters...) }
 	compact := func(l *changingLog) { l.compact(5) }
 	reopen := (*changingLog).reopen
 	removal := &raftpb.ConfChange{Type: raftpb.ConfChangeRemoveNode, NodeId: 2}
@@ -223,6 +224,7 @@ func TestSnapshotWithAnUnexplainedConfigurationIsRefused(t *testing.T) {
 
 		{"a change from before a restart", 0, []step{save(2, addition(2)), reopen, snapshot(6, 1, 2)}},
 		{"a replay", 0, []step{save(2, addition(2)), set(2, 1, 2), reopen, set(2, 1, 2), set(2, 1)}},
+		{"applied after a snapshot was saved", 0, []step{save(2, addition(2), addition(3)), receiveAt(20, 1, 2, 3), set(2, 1, 2), set(3, 1, 2, 3)}},
 		{"SetConfState before its entry", 0, []step{set(2, 1, 2), save(2, addition(2))}},
 		{"another order", 0, []step{receive(1, 2), save(4), snapshot(6, 2, 1)}},
 		{"no earlier configuration", 0, []step{receive(), save(4), snapshot(6, 1, 2)}},

@@ -122,4 +122,12 @@ var tableRefusals = []Mutant{
 		Old:      "\t\tif !m.Reject {\n\t\t\treturn r.followerAhead",
 		New:      "\t\tif false {\n\t\t\treturn r.followerAhead",
 	},
+	{
+		Number: "1132f", Name: "late-changes-are-refused", File: "raftlog/batch.go",
+		Test:     "TestSnapshotWithAnUnexplainedConfigurationIsRefused",
+		Change:   "raftlog refuses the changes that a loop applies after it has saved a later snapshot.",
+		Expected: rules(NoFalseAlarm),
+		Old:      `, forgotten: tail.snapshot}`,
+		New:      `}`,
+	},
 }
