@@ -75,3 +75,18 @@ func TestRepairConfState(t *testing.T) {
 		})
 	}
 }
+
+func TestRepairedSnapshotLeavesNoVotersBehind(t *testing.T) {
+	l := newChangingLog(t)
+	l.reopen()
+	require.NoError(t, l.batch.RepairConfState(l.group(), 1, soleVoter(2)))
+	l.reopen()
+	l.save(2, addition(3))
+	l.snapshot(7)
+	l.reopen()
+	require.Contains(t, l.logged.String(), "A snapshot has no configuration")
+	require.NoError(t, l.group().SetApplied(7))
+	_, conf, err := l.group().InitialState()
+	require.NoError(t, err)
+	require.Empty(t, conf.GetVoters())
+}
