@@ -31,7 +31,7 @@ type presence struct {
 // files again. If the directory cannot be read, CheckFiles repeats its last result.
 //
 // The log checks by itself only before it begins or deletes a file. So call CheckFiles every few seconds. It lists the
-// directory, and does not wait for writes. With another Options.FS than [OS], it compares only the names of the files.
+// directory, and does not wait for writes. Of files that [OS] has not opened, it compares only the names.
 func (l *Log) CheckFiles() error {
 	l.presence.checking.Lock()
 	defer l.presence.checking.Unlock()
@@ -74,7 +74,7 @@ func (l *Log) findMissing() (_ *file, known bool) {
 	for i, f := range files {
 		_, found := slices.BinarySearch(names, filepath.Base(f.name))
 		if open, real := f.file.(osFile); found && real && i == len(files)-1 {
-			if found, err = open.isAt(f.name, f.firstSize); err != nil && !isAbsent(err) {
+			if found, err = open.isInPlace(f.firstSize); err != nil && !isAbsent(err) {
 				return nil, false
 			}
 		}
@@ -89,13 +89,14 @@ func isAbsent(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
 }
 
-// isAt reports whether a path leads to this file, and the file was not cut below a size.
-func (f osFile) isAt(path string, size int64) (bool, error) {
+// isInPlace reports whether the path that opened this file still leads to it, and the file was not cut below a size.
+// That path need not be the log's name for the file: an FS that wraps OS may change names.
+func (f osFile) isInPlace(size int64) (bool, error) {
 	own, err := f.Stat()
 	if err != nil {
 		return false, err
 	}
-	named, err := os.Stat(path)
+	named, err := os.Stat(f.Name())
 	return err == nil && os.SameFile(own, named) && own.Size() >= size, err
 }
 

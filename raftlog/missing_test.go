@@ -1,6 +1,7 @@
 package raftlog_test
 
 import (
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -152,4 +153,27 @@ func TestCheckFilesBesideWrites(t *testing.T) {
 	}
 	require.NoError(t, <-done)
 	require.NoError(t, missing)
+}
+
+// belowRoot is the operating system's file system below a directory.
+type belowRoot string
+
+func (r belowRoot) path(name string) string           { return filepath.Join(string(r), name) }
+func (r belowRoot) MkdirAll(dir string) error         { return raftlog.OS().MkdirAll(r.path(dir)) }
+func (r belowRoot) List(dir string) ([]string, error) { return raftlog.OS().List(r.path(dir)) }
+func (r belowRoot) Rename(from, to string) error {
+	return raftlog.OS().Rename(r.path(from), r.path(to))
+}
+func (r belowRoot) Remove(name string) error            { return raftlog.OS().Remove(r.path(name)) }
+func (r belowRoot) SyncDir(dir string) error            { return raftlog.OS().SyncDir(r.path(dir)) }
+func (r belowRoot) Lock(name string) (io.Closer, error) { return raftlog.OS().Lock(r.path(name)) }
+
+func (r belowRoot) Open(name string, create bool) (raftlog.File, error) {
+	return raftlog.OS().Open(r.path(name), create)
+}
+
+func TestFilesOfAnFSThatChangesNamesAreNotMissing(t *testing.T) {
+	a := newAppender(t, "log", raftlog.Options{FS: belowRoot(t.TempDir())})
+	require.NoError(t, a.append(20))
+	require.NoError(t, a.CheckFiles())
 }

@@ -130,4 +130,12 @@ var tableRefusals = []Mutant{
 		Old:      `, forgotten: tail.snapshot}`,
 		New:      `}`,
 	},
+	{
+		Number: "1137", Name: "renamed-files-are-missing", File: "raftlog/missing.go",
+		Test:     "TestFilesOfAnFSThatChangesNamesAreNotMissing",
+		Change:   "The log looks for its file outside the root of its FS, and refuses writes.",
+		Expected: rules(NoFalseAlarm),
+		Old:      `os.Stat(f.Name())`,
+		New:      `os.Stat(filepath.Join("log", filepath.Base(f.Name())))`,
+	},
 }
