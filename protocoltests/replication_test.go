@@ -70,7 +70,7 @@ func TestReplicationConsistencyCheck(t *testing.T) {
 		{"a rejected append commits nothing", []uint64{1, 2, 2}, 0,
 			&raftpb.Message{Index: 3, LogTerm: 4, Commit: 3}, "index:3 reject hint:2/3", []uint64{1, 2, 2}, 0},
 		{"committed entries are acknowledged without a comparison", []uint64{1, 2, 2}, 2,
-			&raftpb.Message{Index: 0, LogTerm: 0, Entries: entries(1, 1)}, "index:2 hint:2/0", []uint64{1, 2, 2}, 2},
+			&raftpb.Message{Index: 0, LogTerm: 0, Entries: entries(1, 1)}, "index:2 logterm:2", []uint64{1, 2, 2}, 2},
 		{"only uncommitted entries are compared", []uint64{1, 2, 2}, 2,
 			&raftpb.Message{Index: 0, Entries: entries(1, 1, 2, 4)}, "index:3", []uint64{1, 2, 4}, 2},
 	} {
@@ -89,7 +89,7 @@ func TestReplicationCompactedEntryMatchesNoTerm(t *testing.T) {
 	t.Run("on a follower", func(t *testing.T) {
 		l := startMember(t, stored{log: []uint64{1, 1, 1, 2, 2}, compacted: 3})
 		l.handle()
-		assert.Equal(t, []string{"1->2 MsgAppResp term:2 index:3 hint:1/0"},
+		assert.Equal(t, []string{"1->2 MsgAppResp term:2 index:3 logterm:1"},
 			l.receive(&raftpb.Message{Type: raftpb.MsgApp, From: 2, Term: 2, Index: 1, Entries: entries(2, 1)}))
 		assert.Equal(t, []uint64{2, 2}, l.terms())
 	})

@@ -43,7 +43,7 @@ func TestSnapshotInstall(t *testing.T) {
 			committed := max(tt.commit, tt.snap.Metadata.Index)
 			response := fmt.Sprintf("1->2 MsgAppResp term:3 index:%d", committed)
 			if committed > tt.snap.Metadata.Index {
-				response += " hint:3/0" // the term of the committed entry
+				response += " logterm:3" // the term of the committed entry
 			}
 			assert.Equal(t, []string{response},
 				l.receive(&raftpb.Message{Type: raftpb.MsgSnap, From: 2, Term: 3, Snapshot: tt.snap}))

@@ -153,8 +153,10 @@ func positions(m *Message) (text string) {
 		return text + " committed:" + position(m.GetRejectHint(), m.GetCommit())
 	case m.GetType() != MsgAppResp:
 		text += numberIfSet(" hint:", m.GetRejectHint())
-	case m.GetReject() || m.GetRejectHint() != 0 || m.GetLogTerm() != 0:
+	case m.GetReject() || m.GetRejectHint() != 0:
 		text += " hint:" + position(m.GetLogTerm(), m.GetRejectHint())
+	default:
+		text += numberIfSet(" logterm:", m.GetLogTerm())
 	}
 	return text + numberIfSet(" commit:", m.GetCommit())
 }

@@ -34,6 +34,7 @@ func TestDescribeMessage(t *testing.T) {
 		{&Message{Type: MsgApp, From: 1, To: 2, Term: 3, LogTerm: 3, Index: 4, Commit: 4, NoAck: true},
 			"1->2 MsgApp term:3 log:3/4 commit:4 no-ack"},
 		{&Message{Type: MsgAppResp, From: 2, To: 1, Term: 3, Index: 12}, "2->1 MsgAppResp term:3 index:12"},
+		{&Message{Type: MsgAppResp, From: 2, To: 1, Term: 3, Index: 12, LogTerm: 2}, "2->1 MsgAppResp term:3 index:12 logterm:2"},
 		{&Message{Type: MsgAppResp, From: 2, To: 1, Term: 3, Index: 10, Reject: true, RejectHint: 8, LogTerm: 2},
 			"2->1 MsgAppResp term:3 index:10 reject hint:2/8"},
 		{&Message{Type: MsgVote, From: 1, To: 2, Term: 4, LogTerm: 3, Index: 12, Context: []byte("CampaignTransfer")},
