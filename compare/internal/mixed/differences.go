@@ -24,6 +24,14 @@ var knownDifferences = []known{
 		return d.same(butMessages) && d.got(raftpb.MsgApp) && d.input.message.NoAck && len(d.onlyOurs()) == 0 &&
 			grants(d.onlyTheirs(), raftpb.MsgAppResp)
 	}},
+	{"An acknowledgement of the commit index may name its term", func(d difference) bool {
+		if !d.same(butMessages) || !acknowledges(d.onlyOurs(), d.before.commit) || !acknowledges(d.onlyTheirs(), d.before.commit) {
+			return false
+		}
+		plain := proto.CloneOf(d.onlyOurs()[0])
+		plain.LogTerm = 0
+		return d.input.message.GetCommit() < d.before.commit && alike(plain, d.onlyTheirs()[0])
+	}},
 	{"A heartbeat commits only after an entry of the leader's term", func(d difference) bool {
 		return d.same(butApplied) && d.got(raftpb.MsgHeartbeat) && d.before.lastTerm < d.input.message.Term &&
 			d.ours.commit == d.before.commit && d.theirs.commit == d.input.message.Commit
