@@ -14,8 +14,27 @@ import (
 //     that the loop saves this Ready like any other.
 //  2. Once that write is acknowledged, they return the error too. No member starts with the mark.
 
+// noteTeller is called when the vote message m has committed an entry. That may have happened in any term
+// up to its sender's. The leaders between the entry's term and that one need not have it (figure 8).
+func (r *raft) noteTeller(m *raftpb.Message, committed entryID) {
+	term := m.Term
+	if m.Type == raftpb.MsgPreVote {
+		term--
+	}
+	if term > committed.term+1 {
+		r.toldTerm = max(r.toldTerm, term)
+	}
+}
+
 // contradictedBy stops this member, because the leader that sent m has another entry at a committed index.
+//
+// But a pre-vote, or an ignored vote request, tells of a commit without raising the term. A leader of an earlier
+// term than its sender's may only be deposed. If it does have another history, that shows in a later term.
 func (r *raft) contradictedBy(m *raftpb.Message, at entryID) error {
+	if m.Term < r.toldTerm {
+		r.becomeFollower(r.toldTerm, None)
+		return r.staleTerm(m)
+	}
 	return r.stopForTwoHistories(fmt.Sprintf("leader %d (term %d) has an entry of term %d at index %d, %s",
 		m.From, m.Term, at.term, at.index, contradicted))
 }

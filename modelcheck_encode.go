@@ -138,6 +138,7 @@ func (e *encoder) member(r *raft) {
 	e.number(uint64(r.state))
 	e.id(r.lead)
 	e.id(r.termLeader)
+	e.beyond(r.toldTerm, r.term)
 	e.number(r.leaderEpoch)
 	// catchUp only matters if it is greater than the commit index.
 	e.beyond(r.catchUp, r.log.committed)

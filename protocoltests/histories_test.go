@@ -70,6 +70,37 @@ func TestTwoHistoriesMarkIsNotSetByOwnLoss(t *testing.T) {
 	l.restart()
 }
 
+// Figure 8: the leader of term 3 lacks entry 2, which a leader of term 4 has committed. The member learns of that
+// commit from a request that does not raise its term.
+func TestTwoHistoriesAreNotSuspectedOfDeposedLeader(t *testing.T) {
+	for name, tt := range map[string]struct {
+		request        raftpb.MessageType
+		term, leader   uint64
+		isTwoHistories bool
+	}{
+		"a pre-vote":                    {raftpb.MsgPreVote, 5, 3, false},
+		"an ignored vote request":       {raftpb.MsgVote, 5, 3, false},
+		"a leader of the sender's term": {raftpb.MsgPreVote, 5, 4, true},
+		"no later term has begun":       {raftpb.MsgPreVote, 4, 3, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := startMember(t, stored{log: []uint64{1, 2}, commit: 1})
+			l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, Term: tt.leader})
+			l.receive(&raftpb.Message{Type: tt.request, From: 3, Term: tt.term, Index: 3, LogTerm: 3, Commit: 2, RejectHint: 2})
+			require.Equal(t, []uint64{tt.leader, 2}, []uint64{l.Status().Term, l.Status().Commit})
+
+			m := &raftpb.Message{Type: raftpb.MsgApp, From: 2, To: 1, Term: tt.leader, Index: 2, LogTerm: tt.leader}
+			if !tt.isTwoHistories {
+				require.Len(t, l.receive(m), 1)
+				answer := l.allSent[len(l.allSent)-1]
+				require.True(t, answer.Reject && answer.Term > tt.leader, "the leader must step down")
+				m = &raftpb.Message{Type: raftpb.MsgApp, From: 2, To: 1, Term: answer.Term + 1, Index: 2, LogTerm: tt.leader}
+			}
+			require.ErrorIs(t, l.Step(m), raft.ErrTwoHistories)
+		})
+	}
+}
+
 // The last Ready lacks the entries that were not handed out yet, so it must not commit them.
 func TestTwoHistoriesMarkCommitsNoUnsavedEntry(t *testing.T) {
 	l := startMember(t, stored{log: []uint64{1, 1, 1}, commit: 2})

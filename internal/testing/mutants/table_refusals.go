@@ -138,4 +138,12 @@ var tableRefusals = []Mutant{
 		Old:      `os.Stat(f.Name())`,
 		New:      `os.Stat(filepath.Join("log", filepath.Base(f.Name())))`,
 	},
+	{
+		Number: "1136", Name: "deposed-leader-is-another-history", File: "histories.go",
+		Test:     "TestTwoHistoriesAreNotSuspectedOfDeposedLeader",
+		Change:   "A late append of a deposed leader stops a member for good.",
+		Expected: rules(NoFalseAlarm),
+		Old:      `if m.Term < r.toldTerm {`,
+		New:      `if false {`,
+	},
 }
