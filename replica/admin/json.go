@@ -123,6 +123,8 @@ type Member struct {
 	// Differs reports whether the member's snapshot differed from those of most members when they were last
 	// compared. See replica.MemberStatus.Differs.
 	Differs bool `json:"differs,omitempty"`
+	// FilesMissing is replica.Status.FilesMissing. It is not set if this entry describes a whole multi-group host.
+	FilesMissing bool `json:"files_missing,omitempty"`
 	// Warnings lists the member's own warnings (replica.Status.Warnings), and its failing connections to other
 	// members.
 	Warnings []string `json:"warnings,omitempty"`

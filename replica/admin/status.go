@@ -288,6 +288,7 @@ func (v *view) member(known replica.MemberStatus) Member {
 			"or be unreachable only from the member that you asked: check the status again"}
 	} else if said != nil {
 		m.Warnings = slices.Concat(said.Warnings, v.brokenLinks(said))
+		m.FilesMissing = said.FilesMissing
 		m.Usage = usageOf(said.Usage)
 		m.Log = &Log{
 			Term: said.Term, FirstIndex: said.FirstIndex, LastIndex: said.LastIndex, LastTerm: said.LastTerm,
@@ -406,6 +407,9 @@ func adviceOn(m Member, undecided bool) string {
 		return fmt.Sprintf("is being added, but is not responding. Start it with the id %d and Config.Join, or remove it.", m.ID)
 	case m.State == StateSilent && m.Role == RoleNonVoter:
 		return "is not responding. Start the non-voter again, or remove it. It is not needed for a majority."
+	case m.State == StateUnfit && m.FilesMissing:
+		return "lacks files that it needs for a restart. Restart no member, take a backup now, and then read " +
+			"https://github.com/raft/raft/blob/main/docs/operate/disasters.md#files-were-deleted-under-a-running-member"
 	case m.State == StateUnfit:
 		return "is running, but counts as failed: " + withRemedy(m.Problem)
 	case m.State == StateImpaired:
