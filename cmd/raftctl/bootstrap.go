@@ -77,6 +77,7 @@ func (s *session) requestBootstrap(ctx context.Context, all []*remote.Answer) er
 	if len(joining) == len(all) {
 		return errors.Join(joining...)
 	}
-	s.Printf("The request is made. The new cluster begins once all its initial members are running.\n")
+	s.Printf("The request is made. The new cluster begins once all its initial members are running.\n" +
+		"If it does not, \"raftctl status\" says why.\n")
 	return nil
 }
