@@ -27,13 +27,15 @@ type Membership struct {
 	Voteless   map[uint64]bool
 	// Dirs holds the directory id that is registered for each added member, also for former ones (registration.go).
 	Dirs map[uint64]string
+	// registered are the candidates whose present addition has had such an entry. It is not stored.
+	registered IDs
 }
 
 // Equal reports whether both describe the same members.
 func (m *Membership) Equal(other *Membership) bool {
 	return maps.Equal(m.Addresses, other.Addresses) && maps.Equal(m.Removed, other.Removed) && maps.Equal(m.Stays, other.Stays) &&
 		maps.Equal(m.Candidates, other.Candidates) && maps.Equal(m.Voteless, other.Voteless) && maps.Equal(m.Dirs, other.Dirs) &&
-		proto.Equal(m.Conf, other.Conf)
+		slices.Equal(m.registered, other.registered) && proto.Equal(m.Conf, other.Conf)
 }
 
 // IsVoter reports whether a member votes, in either half of a joint configuration.
@@ -135,6 +137,7 @@ func (m *Membership) After(change *raftpb.ConfChangeV2, conf *raftpb.ConfState, 
 	next := &Membership{Conf: conf, Addresses: merged(m.Addresses, details.Addresses), Removed: m.Removed, Stays: m.Stays}
 	next.Dirs = merged(details.Dirs, m.Dirs)
 	next.Candidates, next.Voteless = m.candidatesAfter(&details, conf.Learners)
+	next.registered = slices.DeleteFunc(ids(next.Candidates), func(id uint64) bool { return details.Dirs[id] == "" && !m.registered.Has(id) })
 	for id, former := range next.Candidates {
 		// The member was taken for lost, because another one has its address. But it has only moved. Or it has left, and returns.
 		if to := details.Addresses[former]; to != "" && to != m.Addresses[former] && (m.sharesAddress(former) || m.isSpent(former)) {

@@ -1,6 +1,8 @@
 package belonging
 
 import (
+	"cmp"
+
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -9,9 +11,12 @@ import (
 // docs/develop/proofs-replica.md#a-lost-disk has the argument.
 //
 // A leader of 0.14 registers nothing. Under it, the members rely on the directory id that it has stored.
+//
+// A snapshot of 0.14 drops the registrations, so a voter may lack one that the leader has. So the addition of a host
+// that returns repeats its registration.
 
-// isUnregistered reports whether a member is being added, and the log names no directory for it yet.
-func (m *Membership) isUnregistered(id uint64) bool { return m.isJoiner(id) && m.Dirs[id] == "" }
+// isUnregistered reports whether a member is being added, and no entry of that addition is known to name its directory.
+func (m *Membership) isUnregistered(id uint64) bool { return m.isJoiner(id) && !m.registered.Has(id) }
 
 // needsRegistration reports whether this member leads, and has yet to register the directory of a candidate.
 func (s *State) needsRegistration(id uint64) bool {
@@ -27,7 +32,8 @@ func (s *State) register(f *wire.Frame) {
 	switch id := f.From; {
 	case s.needsRegistration(id) && s.leadsWithAllMembers() && !s.world.Progress().Changing:
 		// The voters stay the same, so the checks of the addition are not repeated.
-		details := ChangeDetails{Dirs: map[uint64]string{id: f.Remote.DirID}, Force: true}
+		dir := cmp.Or(s.world.Members().Dirs[id], f.Remote.DirID)
+		details := ChangeDetails{Dirs: map[uint64]string{id: dir}, Force: true}
 		s.do(Wake{})
 		s.propose(Change(raftpb.ConfChangeUpdateNode, id, details), id, "a new member has responded", "id", id)
 	case s.followsOldLeader() && s.world.DirOf(id) == "":
@@ -44,7 +50,8 @@ func (s *State) storeRegistered(id uint64) {
 
 // storeFromOldLeader takes the directory id of a candidate from the welcome of a member, if that leads and runs 0.14.
 func (s *State) storeFromOldLeader(from, id uint64, dir string) {
-	if dir != "" && from == s.world.Leader().ID && s.followsOldLeader() && s.world.Members().isUnregistered(id) {
+	m := s.world.Members()
+	if dir != "" && from == s.world.Leader().ID && s.followsOldLeader() && m.isJoiner(id) && m.Dirs[id] == "" {
 		s.storeDirs(id, map[uint64]string{id: dir})
 	}
 }

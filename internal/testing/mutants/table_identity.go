@@ -122,6 +122,14 @@ var tableIdentity = []Mutant{
 		New:      ``,
 	},
 	{
+		Number: "700d", Name: "returning-host-is-not-registered", File: "internal/replica/belonging/registration.go",
+		Test:     "TestScripts",
+		Change:   "The leader does not repeat a registration, so voters that have a snapshot of 0.14 never confirm a host that returns.",
+		Expected: rules(Liveness),
+		Old:      `m.isJoiner(id) && !m.registered.Has(id)`,
+		New:      `m.isJoiner(id) && m.Dirs[id] == ""`,
+	},
+	{
 		Number: "68a", Name: "newest-file-is-not-missed", File: "raftlog/mark.go",
 		Change:   "A log without its newest file opens.",
 		Expected: rules(OneHistory),
