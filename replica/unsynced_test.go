@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 	"testing"
@@ -19,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/tier"
+	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
@@ -266,6 +268,87 @@ func TestFailedWriteOfTheMachineLosesNoCommand(t *testing.T) {
 				c.requireUsual()
 			})
 		}
+	}
+}
+
+// eachSnapshot calls f for the snapshot files of a stopped member.
+func (c *cachedCluster) eachSnapshot(id uint64, f func(files *memfs.FS, path string, newest bool)) {
+	dir := filepath.Join(c.Dir(id), "snapshots", "0")
+	names, err := c.Disk(id).List(dir)
+	require.NoError(c.t, err)
+	require.Greater(c.t, len(names), 1)
+	for _, name := range names {
+		f(c.Disk(id), filepath.Join(dir, name), name == slices.Max(names))
+	}
+	require.NoError(c.t, c.Disk(id).SyncDir(dir))
+}
+
+func deleteFile(files *memfs.FS, path string, _ bool) { _ = files.Remove(path) }
+
+func spoilIf(isNewest bool) func(*memfs.FS, string, bool) {
+	return func(files *memfs.FS, path string, newest bool) {
+		if newest == isNewest {
+			files.Flip(path, 30, 1)
+		}
+	}
+}
+
+// The files lack a command, and the only snapshot that has it is lost too.
+func TestFailedSyncAndALostSnapshotLoseNoCommand(t *testing.T) {
+	t.Parallel()
+	for name, lose := range map[string]func(*memfs.FS, string, bool){"deleted": deleteFile, "corrupt": spoilIf(true)} {
+		for _, pins := range []bool{false, true} {
+			runInBubble(t, fmt.Sprint(name, pins), func(t *testing.T) {
+				c := newCachedCluster(t, 3, pins)
+				c.compact(nil)
+				c.add()
+				c.failSyncs(syscall.EIO)
+				c.set(func(m *cached) { m.syncErr = nil })
+				c.add()
+				for id := range c.machines {
+					require.NoError(t, c.Member(id).Snapshot(within(t, time.Minute)))
+				}
+				time.Sleep(time.Second)
+				c.CutOff(3)
+				c.restart(true, func(id uint64) {
+					if id == 3 {
+						c.eachSnapshot(id, lose)
+					}
+				})
+				time.Sleep(10 * time.Second)
+				c.restart(true, nil) // before the repair
+				c.Heal()
+				c.add()
+				c.requireUsual()
+			})
+		}
+	}
+}
+
+// The twin: no Sync has succeeded since the failure, so the files have no hole, and the log has the rest.
+func TestFailedSyncAndALostSnapshotOnAllMembers(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		lose  func(*memfs.FS, string, bool)
+		waits bool
+	}{"an older one is corrupt": {lose: spoilIf(false)}, "all are deleted": {lose: deleteFile, waits: true}} {
+		runInBubble(t, name, func(t *testing.T) {
+			c := newCachedCluster(t, 3, false)
+			c.compact(nil)
+			c.add()
+			c.failSyncs(syscall.ENOSPC)
+			c.set(func(m *cached) { m.syncErr = nil })
+			c.restart(true, func(id uint64) { c.eachSnapshot(id, test.lose) })
+			if test.waits {
+				time.Sleep(time.Minute)
+				require.Contains(t, statusOf(c.Member(1)).Unready, "delete replica.unsynced-*")
+				c.restart(true, func(id uint64) {
+					require.NoError(t, c.Disk(id).Remove(filepath.Join(c.Dir(id), "replica.unsynced-0")))
+				})
+			}
+			c.add()
+			c.set(func(m *cached) { assert.Zero(t, m.restores) })
+		})
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"github.com/raft/raft/internal/replica/engine"
@@ -134,6 +135,22 @@ func (r *Runner) probeSync(g *engine.Group, j *job, info *engine.SnapshotInfo) (
 		r.event(func(e *engine.Engine) { e.Saved(g, info, err) })
 	})
 	return true
+}
+
+var errNoRewrite = engine.AsDataLoss(fmt.Errorf("%w or missing, and the state machine's files may lack commits, because its "+
+	"Sync or Commit has failed (if you know that they are complete, delete replica.unsynced-* in the data directory)", engine.ErrSnapshotDamaged))
+
+// lacksRewrite reports whether a start may have lost the snapshot that was to replace the machine's files. Since that
+// snapshot, Sync has succeeded, so Applied may be beyond the dropped data. lost is the error if no snapshot is usable.
+func (r *Runner) lacksRewrite(lost error, usable []*engine.SnapshotInfo) bool {
+	if r.unsynced() == nil || newestIfWhole(usable) != nil {
+		return false
+	}
+	var newest string // the names of the files ascend with their indexes
+	if n := len(usable); n > 0 {
+		newest = r.files.Name(usable[n-1].Index, usable[n-1].Term)
+	}
+	return lost != nil || slices.ContainsFunc(r.files.Corrupt(usable), func(name string) bool { return name > newest })
 }
 
 // rewritten is called at a start, when the machine has restored a snapshot. It fails only if the state is damaged.

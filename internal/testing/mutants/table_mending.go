@@ -115,6 +115,14 @@ var tableMending = []Mutant{
 		New:      `r.noteLoss(err)`,
 	},
 	{
+		Number: "214e", Name: "lost-snapshot-revives-unsynced-files", File: "internal/replica/host/kernel_damage.go",
+		Change:   "After a failed Sync, a start that has lost the whole snapshot goes on with the files of the machine.",
+		Expected: rules(SingleCopy),
+		Test:     "TestFailedSyncAndALostSnapshotLoseNoCommand",
+		Old:      `if r.lacksRewrite(lost, usable) {`,
+		New:      `if false {`,
+	},
+	{
 		Number: "212a", Name: "damaged-majority-keeps-its-limit", File: "internal/replica/engine/mending.go",
 		Change:   "Damaged members refuse entries beyond their limit, even if the majority needs them and no snapshot is in sight.",
 		Expected: rules(Recovery),
