@@ -32,8 +32,8 @@ var (
 	// The member has since lost leadership, or a backup was restored.
 	ErrDeposed = engine.ErrDeposed
 	// ErrDiverged: the members' states differ (see [Member.Verify]). A member that has diverged fails all reads and
-	// commands with it: use another member. Add returns it for a new member whose state differs, and Restore for a
-	// backup of a diverged member.
+	// commands with it: use another member, and keep this one running, or its mark cannot end. Add returns it for a
+	// new member whose state differs, and Restore for a backup of a diverged member.
 	ErrDiverged = engine.ErrDiverged
 	// ErrSplit: [Recover] was called on a member of this cluster, which has then run as a cluster of its own. This one
 	// refuses commands, reads and restores until that member is removed. See Status.Split.
