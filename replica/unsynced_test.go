@@ -5,6 +5,7 @@ package replica_test
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -33,8 +34,8 @@ type cached struct {
 	cache, disk map[uint64]int // by index
 	dirty       []uint64
 	// These are the results of the methods.
-	syncErr, commitErr, restoreErr, appliedErr error
-	snapshots, restores                        int
+	syncErr, commitErr, restoreErr, appliedErr, writeErr error
+	snapshots, restores                                  int
 }
 
 func (c *cached) with(f func()) { c.mu.Lock(); defer c.mu.Unlock(); f() }
@@ -93,9 +94,10 @@ func (c *cached) Sync() (err error) {
 }
 
 func (c *cached) Snapshot() (func(io.Writer) error, error) {
-	c.with(func() { c.snapshots++ })
+	var err error
+	c.with(func() { c.snapshots, err = c.snapshots+1, c.writeErr })
 	sum := c.sum()
-	return func(w io.Writer) error { return json.NewEncoder(w).Encode(sum) }, nil
+	return func(w io.Writer) error { return errors.Join(err, json.NewEncoder(w).Encode(sum)) }, nil
 }
 
 func (c *cached) Restore(r io.Reader) (err error) {
@@ -285,6 +287,12 @@ func (c *cachedCluster) eachSnapshot(id uint64, f func(files *memfs.FS, path str
 
 func deleteFile(files *memfs.FS, path string, _ bool) { _ = files.Remove(path) }
 
+func deleteNewest(files *memfs.FS, path string, newest bool) {
+	if newest {
+		_ = files.Remove(path)
+	}
+}
+
 func spoilIf(isNewest bool) func(*memfs.FS, string, bool) {
 	return func(files *memfs.FS, path string, newest bool) {
 		if newest == isNewest {
@@ -296,7 +304,7 @@ func spoilIf(isNewest bool) func(*memfs.FS, string, bool) {
 // The files lack a command, and the only snapshot that has it is lost too.
 func TestFailedSyncAndALostSnapshotLoseNoCommand(t *testing.T) {
 	t.Parallel()
-	for name, lose := range map[string]func(*memfs.FS, string, bool){"deleted": deleteFile, "corrupt": spoilIf(true)} {
+	for name, lose := range map[string]func(*memfs.FS, string, bool){"deleted": deleteFile, "only it is deleted": deleteNewest, "corrupt": spoilIf(true)} {
 		for _, pins := range []bool{false, true} {
 			runInBubble(t, fmt.Sprint(name, pins), func(t *testing.T) {
 				c := newCachedCluster(t, 3, pins)
@@ -328,28 +336,60 @@ func TestFailedSyncAndALostSnapshotLoseNoCommand(t *testing.T) {
 // The twin: no Sync has succeeded since the failure, so the files have no hole, and the log has the rest.
 func TestFailedSyncAndALostSnapshotOnAllMembers(t *testing.T) {
 	t.Parallel()
-	for name, test := range map[string]struct {
-		lose  func(*memfs.FS, string, bool)
-		waits bool
-	}{"an older one is corrupt": {lose: spoilIf(false)}, "all are deleted": {lose: deleteFile, waits: true}} {
+	for name, lose := range map[string]func(*memfs.FS, string, bool){"an older one is corrupt": spoilIf(false), "all are deleted": deleteFile} {
 		runInBubble(t, name, func(t *testing.T) {
 			c := newCachedCluster(t, 3, false)
 			c.compact(nil)
 			c.add()
 			c.failSyncs(syscall.ENOSPC)
-			c.set(func(m *cached) { m.syncErr = nil })
-			c.restart(true, func(id uint64) { c.eachSnapshot(id, test.lose) })
-			if test.waits {
-				time.Sleep(time.Minute)
-				require.Contains(t, statusOf(c.Member(1)).Unready, "delete replica.unsynced-*")
-				c.restart(true, func(id uint64) {
-					require.NoError(t, c.Disk(id).Remove(filepath.Join(c.Dir(id), "replica.unsynced-0")))
-				})
-			}
+			c.restart(true, func(id uint64) {
+				c.set(func(m *cached) { m.syncErr = nil })
+				c.eachSnapshot(id, lose)
+			})
 			c.add()
 			c.set(func(m *cached) { assert.Zero(t, m.restores) })
 		})
 	}
+}
+
+// Sync would work again, but no snapshot of the whole state can be written before the power fails.
+func TestFailedSyncIsNotHiddenBeforeItsSnapshotIsWritten(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCachedCluster(t, 3, false)
+		c.failSyncs(syscall.ENOSPC)
+		c.compact(syscall.ENOSPC)
+		c.set(func(m *cached) { m.syncErr, m.writeErr = nil, syscall.ENOSPC })
+		c.add()
+		time.Sleep(5 * time.Minute)
+		c.restart(true, nil)
+		c.add()
+	})
+}
+
+// The way out if all members lose the only snapshots that have a command.
+func TestOperatorAcceptsUnsyncedFilesOnAllMembers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCachedCluster(t, 3, false)
+		c.compact(nil)
+		c.add()
+		for _, m := range c.machines {
+			require.NoError(t, m.Sync()) // so the failure drops nothing, which only the operator can know
+		}
+		c.failSyncs(syscall.EIO)
+		c.set(func(m *cached) { m.syncErr = nil })
+		c.compact(nil)
+		c.restart(true, func(id uint64) { c.eachSnapshot(id, deleteFile) })
+		time.Sleep(time.Minute)
+		require.Contains(t, statusOf(c.Member(1)).Unready, "delete replica.unsynced-*")
+		c.restart(true, func(id uint64) {
+			for _, name := range []string{"replica.unsynced-0", "replica.unsynced-retried-0"} {
+				require.NoError(t, c.Disk(id).Remove(filepath.Join(c.Dir(id), name)))
+			}
+		})
+		c.add()
+	})
 }
 
 // The twin. Ten minutes pass, so that each retry has its turn.
@@ -367,7 +407,7 @@ func TestFullDisksOfAllMachinesStopNoMember(t *testing.T) {
 				c.restart(false, nil)
 			}
 			c.set(func(m *cached) {
-				assert.LessOrEqual(t, m.snapshots, 2, "one for each process")
+				assert.LessOrEqual(t, m.snapshots, 30, "failed snapshots are repeated with pauses")
 				m.syncErr = nil
 			})
 			c.compact(nil)

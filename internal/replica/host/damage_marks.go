@@ -28,6 +28,8 @@ const (
 	markFlawed = "flawed"
 	// markUnsynced: the machine's files may lack commits, although they seem to have them (runner_syncs.go).
 	markUnsynced = "unsynced"
+	// markResynced: a Sync may have succeeded since, so not even a reboot shows what those files lack.
+	markResynced = "unsynced-retried"
 )
 
 func (m marks) dir() string { return filepath.Dir(m.me.path) }

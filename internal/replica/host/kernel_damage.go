@@ -109,7 +109,7 @@ func (r *Runner) restoreAtStart(ctx context.Context, info *engine.SnapshotInfo, 
 
 // beginDespite is like begin. lost is the error if no snapshot file is usable. A machine on disk may need none.
 func (r *Runner) beginDespite(ctx context.Context, lost error, usable []*engine.SnapshotInfo, cfg *engine.GroupConfig) ([]*engine.SnapshotInfo, error) {
-	if r.lacksRewrite(lost, usable) {
+	if r.lacksRewrite(usable) {
 		return nil, errNoRewrite
 	}
 	log := cfg.Log
@@ -211,9 +211,7 @@ func (r *Runner) openDamaged(cfg *engine.GroupConfig, usable []*engine.SnapshotI
 		}
 	}
 	if r.disk != nil {
-		if r.unsynced() == nil { // otherwise the next start needs them: see lacksRewrite
-			d.leftovers = r.files.Corrupt(usable)
-		}
+		d.leftovers = r.files.Corrupt(usable)
 		if usable, err = sortOut(usable, d.Unrestored, cfg.Log); err != nil {
 			return err
 		}

@@ -67,7 +67,7 @@ func (r *Runner) awaitJobs() {
 func (r *Runner) save(g *engine.Group, info *engine.SnapshotInfo) {
 	j, err := r.gate.beginJob()
 	if err == nil {
-		if begun := r.probeSync(g, j, info) || r.savePinned(g, j, info); begun {
+		if begun := r.savePinned(g, j, info); begun {
 			return
 		}
 	}

@@ -1,10 +1,8 @@
 package host
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 	"sync/atomic"
 
 	"github.com/raft/raft/internal/replica/engine"
@@ -18,6 +16,10 @@ import (
 //   - Each snapshot holds the whole state, like that of a machine in memory. Only these let the log be compacted.
 //   - A start restores such a snapshot, and then removes the mark.
 //
+// Until another Sync succeeds, the files are no worse than after any crash: Applied names a commit that they wholly have.
+// Afterwards, it may lie beyond the dropped data. So Sync is called again only once the whole state is written, and
+// markResynced says so in advance. A start that finds that mark without such a snapshot treats the state as corrupt.
+//
 // The member goes on serving meanwhile, because a full disk may strike all members at once.
 
 // ErrSafeToRetry is replica.ErrSafeToRetry.
@@ -26,8 +28,8 @@ var ErrSafeToRetry = errors.New("replica: the state machine has lost no write")
 // unsynced describes the failure after which the machine's files may lack commits.
 type unsynced struct {
 	cause error
-	// marked: the mark is durable. persists: a later Sync has failed too, and none has succeeded since.
-	marked, persists atomic.Bool
+	// marked: markUnsynced is durable. resynced: so is markResynced.
+	marked, resynced atomic.Bool
 }
 
 // unsynced returns nil unless the machine's files may lack commits.
@@ -42,7 +44,10 @@ func (r *Runner) unsynced() *unsynced {
 func (r *Runner) readUnsynced() error {
 	cause, err := r.marks.read(markUnsynced)
 	if cause != nil && r.disk != nil {
-		r.disk.unsynced.Store(&unsynced{cause: cause})
+		u := &unsynced{cause: cause}
+		cause, err = r.marks.read(markResynced)
+		u.resynced.Store(cause != nil)
+		r.disk.unsynced.Store(u)
 	}
 	return err
 }
@@ -75,7 +80,8 @@ func (r *Runner) forgetUnsynced() error {
 	if r.unsynced() == nil {
 		return nil
 	}
-	if err := r.marks.clear(markUnsynced); err != nil {
+	r.unsynced().resynced.Store(false)
+	if err := errors.Join(r.marks.clear(markResynced), r.marks.clear(markUnsynced)); err != nil {
 		r.unsynced().marked.Store(false)
 		return err
 	}
@@ -87,14 +93,7 @@ func (r *Runner) forgetUnsynced() error {
 }
 
 // callSync calls Sync. After an earlier failure, its success proves nothing.
-func (r *Runner) callSync() error {
-	earlier := r.unsynced()
-	err := r.noteFailedWrite(call("Sync", r.disk.Sync))
-	if earlier != nil {
-		earlier.persists.Store(err != nil)
-	}
-	return err
-}
+func (r *Runner) callSync() error { return r.noteFailedWrite(call("Sync", r.disk.Sync)) }
 
 // syncFiles returns nil if the machine's files durably hold all earlier commits.
 func (r *Runner) syncFiles() error {
@@ -117,40 +116,39 @@ func (r *Runner) sync(info *engine.SnapshotInfo) error {
 	if info.Stateless {
 		return r.noteLoss(r.syncFiles())
 	}
+	if u := r.unsynced(); u != nil && !u.resynced.Load() {
+		return r.resync(u)
+	}
 	if err := r.noteLoss(r.callSync()); err != nil {
 		return err
 	}
 	return r.markUnsynced()
 }
 
-// probeSync takes the place of a snapshot while Sync keeps failing, so that the whole state is not written in vain.
-// It reports whether it has taken over the job.
-func (r *Runner) probeSync(g *engine.Group, j *job, info *engine.SnapshotInfo) (begun bool) {
-	if u := r.unsynced(); u == nil || !u.persists.Load() || info.Stateless {
-		return false
+// resync calls Sync for the first time since a failure, or again while it keeps failing.
+func (r *Runner) resync(u *unsynced) error {
+	if err := r.markUnsynced(); err != nil {
+		return err
 	}
-	r.spawn(func() {
-		err := cmp.Or(r.sync(info), engine.ErrReplaced) // after the latter, the engine asks again
-		j.end(err)
-		r.event(func(e *engine.Engine) { e.Saved(g, info, err) })
-	})
-	return true
+	err := r.marks.write(markResynced, u.cause)
+	if err == nil {
+		err = r.noteLoss(r.callSync())
+	}
+	if err != nil {
+		_ = r.marks.clear(markResynced) // if it stays, a start errs on the safe side
+		return err
+	}
+	u.resynced.Store(true)
+	return nil
 }
 
 var errNoRewrite = engine.AsDataLoss(fmt.Errorf("%w or missing, and the state machine's files may lack commits, because its "+
 	"Sync or Commit has failed (if you know that they are complete, delete replica.unsynced-* in the data directory)", engine.ErrSnapshotDamaged))
 
-// lacksRewrite reports whether a start may have lost the snapshot that was to replace the machine's files. Since that
-// snapshot, Sync has succeeded, so Applied may be beyond the dropped data. lost is the error if no snapshot is usable.
-func (r *Runner) lacksRewrite(lost error, usable []*engine.SnapshotInfo) bool {
-	if r.unsynced() == nil || newestIfWhole(usable) != nil {
-		return false
-	}
-	var newest string // the names of the files ascend with their indexes
-	if n := len(usable); n > 0 {
-		newest = r.files.Name(usable[n-1].Index, usable[n-1].Term)
-	}
-	return lost != nil || slices.ContainsFunc(r.files.Corrupt(usable), func(name string) bool { return name > newest })
+// lacksRewrite reports whether the machine's files may hide dropped data, and no snapshot can replace them.
+func (r *Runner) lacksRewrite(usable []*engine.SnapshotInfo) bool {
+	u := r.unsynced()
+	return u != nil && u.resynced.Load() && newestIfWhole(usable) == nil
 }
 
 // rewritten is called at a start, when the machine has restored a snapshot. It fails only if the state is damaged.

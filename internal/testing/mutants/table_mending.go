@@ -119,8 +119,16 @@ var tableMending = []Mutant{
 		Change:   "After a failed Sync, a start that has lost the whole snapshot goes on with the files of the machine.",
 		Expected: rules(SingleCopy),
 		Test:     "TestFailedSyncAndALostSnapshotLoseNoCommand",
-		Old:      `if r.lacksRewrite(lost, usable) {`,
+		Old:      `if r.lacksRewrite(usable) {`,
 		New:      `if false {`,
+	},
+	{
+		Number: "214f", Name: "sync-hides-the-dropped-data", File: "internal/replica/host/runner_snapshots.go",
+		Test:     "TestFailedSyncIsNotHiddenBeforeItsSnapshotIsWritten",
+		Change:   "After a failed Sync, the next one succeeds before the whole state is written. Then no copy has the dropped commits.",
+		Expected: rules(OneHistory, Recovery),
+		Old:      `if err := j.writeTo(counted); err != nil {`,
+		New:      `if err := cmp.Or(r.sync(info), j.writeTo(counted)); err != nil {`,
 	},
 	{
 		Number: "212a", Name: "damaged-majority-keeps-its-limit", File: "internal/replica/engine/mending.go",
