@@ -97,8 +97,8 @@ var tableHost = []Mutant{
 	{
 		Number: "F15", Name: "machine-not-synced", File: "internal/replica/host/runner_syncs.go",
 		Change: "The log is compacted although the Sync of a Persistent machine has failed.",
-		Old:    `err := r.noteFailedWrite(call("Sync", r.disk.Sync))`,
-		New:    "_ = r.disk.Sync()\n\tvar err error",
+		Old:    `return r.noteFailedWrite(call("Sync", r.disk.Sync))`,
+		New:    "_ = r.disk.Sync()\n\treturn nil",
 	},
 	{
 		Number: "F16", Name: "failed-write-counts-as-durable", File: "internal/replica/host/kernel_output.go",

@@ -41,8 +41,8 @@ var tableReplica = []Mutant{
 		Number: "40", Name: "log-cut-before-the-machine-is-durable", File: "internal/replica/host/runner_syncs.go",
 		Change:   "The log is compacted without a Sync of the machine. A power failure loses the machine's last commits.",
 		Expected: rules(Recovery),
-		Old:      `err := r.noteFailedWrite(call("Sync", r.disk.Sync))`,
-		New:      `var err error`,
+		Old:      `return r.noteFailedWrite(call("Sync", r.disk.Sync))`,
+		New:      `return nil`,
 	},
 	{
 		Number: "41", Name: "snapshot-is-not-synced", File: "internal/replica/snapshot/dir.go",
