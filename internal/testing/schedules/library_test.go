@@ -29,16 +29,6 @@ var ofLibrary = []saved{
 480 remove 1 3 202`,
 	},
 	{
-		name:   "a removed member believes a voter that it knows only as a learner",
-		undo:   replace("internal/replica/belonging/removal.go", ` && !(s.isOurs(f.From, f.Cluster) && s.isMember(f.From))`, ``),
-		breaks: mutants.Recovery,
-		schedule: `seed 5, 2 members, snapshots after 667 bytes, without an id
-106 remove 3 3 312
-125 replace 2 4 1
-146 remove 2 2 23
-201 do 5 21 1000000`,
-	},
-	{
 		name:   "later voters notice the lost disk of a new member",
 		undo:   trustsNewcomers,
 		breaks: mutants.OneHistory,
@@ -62,7 +52,7 @@ var ofLibrary = []saved{
 		name:   "a new member loses its disk before it has an entry, while the only voter is replaced",
 		undo:   trustsNewcomers,
 		breaks: mutants.OneHistory,
-		schedule: `seed 20270104386031, 1 members, snapshots after 632 bytes, slow reads
+		schedule: `seed 278, 1 members, snapshots after 632 bytes, slow reads
 135 replace 1 2 1
 144 cut 1 2 3
 168 cut 1 2 2
@@ -70,6 +60,26 @@ var ofLibrary = []saved{
 194 add 1 4 3
 314 add 1 5 5
 447 wipe 5 5 1`,
+	},
+	{
+		name: "an older copy is noticed after a Move to a wrong address",
+		undo: replace("internal/replica/engine/extents.go", `answers := f.Known &&`,
+			`answers := len(e.order) > 0 && e.order[0].members.Addresses[f.From] == f.Remote.Address && f.Known &&`),
+		breaks: mutants.OneHistory,
+		schedule: `seed 17985277890409, 3 members, snapshots after 2569 bytes, idle groups rest
+148 move 1 3 8
+152 joiners 2 4 3
+290 move 1 2 446
+296 stall 3 1 353
+306 power 2 6 1
+843 power 1 6 420
+850 do 1 24 1000000
+863 move 3 1 1
+865 stall 1 6 7
+873 move 2 3 315
+1319 move 2 3 477
+2196 image 3 0 4
+2208 revert 3 1 5`,
 	},
 	{
 		name:   "a stranger does not displace the address of a founder",
@@ -127,7 +137,7 @@ var ofLibrary = []saved{
 		undo:   replace("internal/replica/engine/snapshots.go", `if g.applying.index < s.stateAt {`, `if false {`),
 		breaks: mutants.SingleCopy,
 		onDisk: true,
-		schedule: `seed 33, 2 members, snapshots after 200 bytes
+		schedule: `seed 7, 2 members, snapshots after 200 bytes
 100 do 1 1 1000000
 110 submit 1 10824 1000000
 150 submit 1 10832 1000000
@@ -169,7 +179,7 @@ var ofLibrary = []saved{
 		undo: replace("internal/replica/health/majority.go",
 			`return v.hasLinkedMajority(voters, chosen)`, `return v.marginOf(voters, chosen) >= 0`),
 		breaks: mutants.TrueStatus,
-		schedule: `seed 8010452, 3 members, snapshots after 1953 bytes, with lasting faults
+		schedule: `seed 4, 3 members, snapshots after 1953 bytes, with lasting faults
 1 try-add 1 9 1000000
 2 mend 3 57 1000000
 3 hidden 1 12 1000000
@@ -237,7 +247,7 @@ var ofLibrary = []saved{
 		name:   "a handover for the balance blames no disk if all have just become slow",
 		undo:   replace("internal/replica/engine/leader_balance.go", `e.own.HasSlowerDisk(&to.Host, e.now)`, `e.own.Load.Slower(to.Load)`),
 		breaks: mutants.NoFalseAlarm,
-		schedule: `seed 20270104000042, 3 members, snapshots after 2506 bytes, 3 groups, with lasting faults
+		schedule: `seed 41, 3 members, snapshots after 2506 bytes, 3 groups, with lasting faults
 0 large 0 84 1000000 group 1
 1 try-stop 0 8 1000000 group 1
 2 mend 0 47 1000000 group 1

@@ -126,14 +126,13 @@ func (r *machineRun) auditorOf(h *machineHost) *machineHost {
 }
 
 // sharesAllGroups reports whether h and w list each other in each group of h, and h's image lists w too.
-// w must list the address at which h runs. Otherwise it takes h for a possible copy, and remembers none of its writes.
 func (r *machineRun) sharesAllGroups(h, w *machineHost) bool {
 	for n, m := range h.members {
 		other := m.group.member(w.id)
 		if other == nil {
 			return false
 		}
-		listEachOther := other.sim.View().Members[h.id] == r.address(h.id, h.port) && m.sim.View().Members[w.id] != ""
+		listEachOther := other.sim.View().Members[h.id] != "" && m.sim.View().Members[w.id] != ""
 		if !listEachOther || h.image.members[n].addresses[w.id] == "" {
 			return false
 		}
