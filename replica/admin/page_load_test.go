@@ -130,6 +130,7 @@ func TestPageOfHostSaysCauseOnce(t *testing.T) {
 		host, err := replica.NewHost(cfg)
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = host.Close() })
+		require.NoError(t, host.Bootstrap(t.Context()))
 		for group := range uint64(50) {
 			m, err := replica.Start(t.Context(), host, replica.Group{ID: group + 1}, newSum(""))
 			require.NoError(t, err)
