@@ -236,7 +236,7 @@ func TestPrometheusAlerts(t *testing.T) {
 	}
 
 	must(processes[0].commands.Write([]byte{1}))
-	diverged := []string{"counters ReplicaDiverged", "hosts ReplicaGroupsDiverged"}
+	diverged := []string{"counters ReplicaDiverged", "counters ReplicaAllDiverged", "hosts ReplicaGroupsDiverged"}
 	p.expect(t, diverged...)
 
 	// kill ends a follower, and returns the alert for it.
