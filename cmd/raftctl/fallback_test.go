@@ -7,8 +7,10 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/cli"
@@ -67,6 +69,16 @@ func TestBackupFindsAnotherMember(t *testing.T) {
 	startNode(t, config(3, l3, members))
 	n1, n2 := startNode(t, config(1, l1, members)), startNode(t, config(2, l2, members))
 	go http.Serve(web1, n1.failingHandler(nil))
-	go http.Serve(web2, admin.Handler(n2.Member, admin.Options{Token: token, Logger: quiet}))
-	operator(t, []string{web1.Addr().String()}).expect(0, "backup b", "Trying http://127.0.0.2")
+	var neighbour atomic.Pointer[node]
+	go http.Serve(web2, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		n := neighbour.Load()
+		assert.True(t, n == n2 || r.Header.Get("Authorization") == "", "another cluster gets the token")
+		admin.Handler(n.Member, admin.Options{Token: token, Logger: quiet}).ServeHTTP(w, r)
+	}))
+	u := operator(t, []string{web1.Addr().String()})
+	neighbour.Store(n2)
+	u.expect(0, "backup b", "Trying http://127.0.0.2")
+	l4 := listen()
+	neighbour.Store(startNode(t, config(4, l4, map[uint64]string{4: l4.Addr().String()})))
+	u.expect(cli.ExitFailed, "backup c", "these were up")
 }

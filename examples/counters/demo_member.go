@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -137,6 +138,7 @@ func (m *demoMember) get(ctx context.Context, path string, result any) error {
 	if err != nil {
 		return err
 	}
+	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(os.Getenv("RAFT_TOKEN"))) // the members inherit it
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return err

@@ -58,14 +58,16 @@ func testPage(t *testing.T, name string, window browser.Window, use func(*browse
 		p.Run(fmt.Sprintf(`return (await until(() => all('.member').find((m) => m.querySelector('b').textContent === %q))).id.slice(7)`, address(n)), &id)
 		return id
 	}
-	shows("summary", "; the cluster tolerates 1 failure")
-	p.Screenshot(name + "-well")
-	dead := idOf(3)
-	require.Equal(t, "true", p.See(`document.getElementById('replace-`+dead+`') === null`), "without the token")
+	shows("summary", "needs the admin token")
+	p.Screenshot(name + "-locked")
+	require.Equal(t, "0", p.See(`document.querySelectorAll('.member').length`), "without the token")
 	use(p, "token")
 	p.Type(processes.Token)
 	use(p, "use-token")
 	p.Until(`document.getElementById('unlock').hidden`)
+	shows("summary", "; the cluster tolerates 1 failure")
+	p.Screenshot(name + "-well")
+	dead := idOf(3)
 
 	c.Kill(3)
 	killed := time.Now()

@@ -17,6 +17,16 @@ import (
 // TicketHeader is in the response with a backup. Its value permits a client to ask why that download has failed.
 const TicketHeader = "Raft-Ticket"
 
+// ClusterHeader is in a response that asks for the token, with the ClusterMark of the member's cluster. So a client that
+// has guessed a URL does not send its token to another cluster by mistake.
+const ClusterHeader = "Raft-Cluster"
+
+// ClusterMark tells clusters apart without showing their ids.
+func ClusterMark(cluster string) string {
+	sum := SumOf(cluster)
+	return fmt.Sprintf("%x", sum[:8])
+}
+
 // maxTokenBytes is about what proxies allow for a header.
 const maxTokenBytes = 8 << 10
 

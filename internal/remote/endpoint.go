@@ -14,6 +14,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/raft/raft/internal/access"
 	"github.com/raft/raft/replica/admin"
 )
 
@@ -24,6 +25,8 @@ type Endpoint struct {
 	token   string
 	program string
 	watch   *watch // only in the result of Flags.Watch
+	// If the URL is guessed, the token is withheld until a response names this cluster.
+	expected string
 }
 
 // Send returns the body of a successful answer. With a body, the request is a POST.
@@ -40,7 +43,7 @@ func (e *Endpoint) Send(ctx context.Context, route string, parameters url.Values
 	if err != nil {
 		return nil, err
 	}
-	if e.token != "" {
+	if e.token != "" && e.expected == "" {
 		request.Header.Set("Authorization", "Bearer "+e.token)
 	}
 	if e.watch != nil && body != nil && request.Body != http.NoBody {
@@ -60,6 +63,10 @@ func (e *Endpoint) Send(ctx context.Context, route string, parameters url.Values
 		return e.bodyOf(ctx, response), nil
 	}
 	defer response.Body.Close()
+	if e.expected != "" && response.Header.Get(access.ClusterHeader) == access.ClusterMark(e.expected) {
+		e.expected = ""
+		return e.Send(ctx, route, parameters, body) // only the status is requested from a guessed URL, so there is no body
+	}
 	text, _ := io.ReadAll(io.LimitReader(response.Body, 1<<20)) // the status is the error
 	if refusal := refusalIn(text); refusal != nil {
 		return nil, e.explain(refusal)

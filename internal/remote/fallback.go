@@ -27,7 +27,7 @@ func (f *Flags) Another(ctx context.Context, failed []*Answer) *Answer {
 	given, _ := f.Endpoints() // they have been read before
 	for _, all := range [][]*Endpoint{given, f.neighbours(first)} {
 		if a, err := best(slices.DeleteFunc(askAll(ctx, all, f.Timeout), useless)); a != nil && err == nil {
-			a.token = first.token
+			a.expected = ""
 			return a
 		}
 	}
@@ -47,7 +47,7 @@ func (f *Flags) neighbours(a *Answer) (all []*Endpoint) {
 		u := *a.URL
 		u.Host = strings.TrimSuffix(net.JoinHostPort(host, u.Port()), ":")
 		if err == nil && host != own && m.State != admin.StateSilent && !f.exposes(a.token, &u) {
-			all = append(all, &Endpoint{URL: &u, Client: a.Client, program: a.program})
+			all = append(all, &Endpoint{URL: &u, Client: a.Client, program: a.program, token: a.token, expected: a.Cluster})
 		}
 	}
 	return all

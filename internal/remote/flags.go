@@ -41,7 +41,7 @@ func (f *Flags) Define(set *flag.FlagSet, getenv func(string) string) {
 		return nil
 	})
 	set.StringVar(&f.urlFile, "url-file", "", "a `FILE` that lists the URLs of the admin handlers")
-	set.StringVar(&f.token, "token", "", "admin `TOKEN` for changes; other users may see it in the process list")
+	set.StringVar(&f.token, "token", "", "the admin `TOKEN`; other users may see it in the process list")
 	set.StringVar(&f.tokenFile, "token-file", "", "a `FILE` that holds the token")
 	set.StringVar(&f.ca, "ca", "", "a `FILE` with the servers' CA certificate, for https")
 	set.StringVar(&f.cert, "cert", "", "a `FILE` with a client certificate, if the servers require one")

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"fmt"
 	"log/slog"
 	"net/http"
 
@@ -11,13 +12,14 @@ import (
 type right int
 
 const (
-	probing right = iota // every request has it
-	reading
-	managing
+	probing   right = iota // every request has it
+	measuring              // guarded by Options.Private
+	reading                // also guarded as soon as there is a token, or Options.Authorize
+	managing               // always guarded
 )
 
-// safeTokenLength is the length from which a random token cannot be guessed.
-const safeTokenLength = 16
+// minTokenBytes is the length from which a random token cannot be guessed.
+const minTokenBytes = 16
 
 // guard decides which requests are admitted.
 type guard struct {
@@ -35,17 +37,23 @@ func newGuard(o Options, log *slog.Logger) *guard {
 		return g
 	}
 	token, err := access.CleanToken(o.Token)
-	g.malformed = err
-	if err != nil {
-		log.Error("admin: Options.Token cannot be used", "err", err)
-		return g
+	if err == nil && len(token) < minTokenBytes {
+		err = fmt.Errorf("the token is short enough to be guessed: use at least %d random characters", minTokenBytes)
 	}
-	if len(token) < safeTokenLength {
-		log.Warn("admin: Options.Token is short enough to be guessed: use at least 16 random characters")
+	if err != nil {
+		g.malformed = err
+		log.Error("admin: Options.Token cannot be used, so it admits no request", "err", err)
+		return g
 	}
 	g.tokens = []access.Sum{access.SumOf(token)}
 	return g
 }
+
+// hasLock reports whether the program has set a token, usable or not, or its own check.
+func (g *guard) hasLock() bool { return len(g.tokens) > 0 || g.malformed != nil || g.authorize != nil }
+
+// admitted reports whether a request has the token, or Options.Authorize approves it. Without either, none is admitted.
+func (g *guard) admitted(r *http.Request) bool { return g.admit(r) == nil }
 
 // check returns why a request lacks a right, or nil.
 func (g *guard) check(r *http.Request, needs right) *Error {
@@ -55,7 +63,7 @@ func (g *guard) check(r *http.Request, needs right) *Error {
 	case needs == managing && g.isForeign(r):
 		return errorf(CodeForbidden, "rejected a cross-origin request from another site. "+
 			"If it came from the status page itself, configure your proxy to forward the Host header")
-	case needs == managing || g.private:
+	case needs == managing || g.private || needs == reading && g.hasLock():
 		return g.admit(r)
 	case len(g.hosts) > 0 && !g.hasToken(r):
 		return g.checkHost(r)
@@ -93,9 +101,11 @@ func (g *guard) admit(r *http.Request) *Error {
 	case len(g.tokens) > 0:
 		return errorf(CodeToken, "%s", whyNoToken(r))
 	case g.malformed != nil:
-		return errorf(CodeForbidden, "the admin API is read-only, because the application's admin.Options.Token cannot be used: %v", g.malformed)
+		return errorf(CodeForbidden, "the admin API is locked, because the application's admin.Options.Token cannot be used: %v", g.malformed)
 	case own != nil:
 		return own
+	case g.private:
+		return errorf(CodeForbidden, "this handler serves only probes: it has admin.Options.Private, but neither Token nor Authorize")
 	}
 	return errorf(CodeForbidden, "the admin API is read-only: to allow changes and backups, "+
 		"configure a token (admin.Options.Token) or an authorization callback (admin.Options.Authorize)")

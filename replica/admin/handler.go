@@ -16,22 +16,25 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/internal/access"
 	"github.com/raft/raft/internal/logqueue"
 	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/webpage"
 	"github.com/raft/raft/replica"
 )
 
-// Options configure a handler. With the zero value, the handler is read-only.
+// Options configure a handler. With the zero value, anyone may read, and no request may change anything.
 type Options struct {
-	// Token is the secret that authorizes cluster changes and backups. Clients send it in the header "Authorization:
-	// Bearer TOKEN". Use at least 16 random characters. White space, a byte-order mark and quotation marks around it
-	// are ignored. If it is malformed, the cause is logged, and returned as the error of every request for a change.
+	// Token is the secret that guards all routes but the probes and the metrics. Clients send it in the header
+	// "Authorization: Bearer TOKEN". It must have at least 16 characters, which should be random. White space, a
+	// byte-order mark and quotation marks around it are ignored. A short or malformed token admits no request, and
+	// still guards those routes: the cause is logged, and returned as their error.
 	Token string
 
 	// Authorize is the application's own authorization check, for example of a cookie or a client certificate. It
-	// is called for requests without the Token. If it returns nil, the request may do everything. The text of an
-	// error is sent to the client.
+	// guards the same routes as Token, and is called for requests without that. If it returns nil, the request may
+	// do everything. To allow less, decide by the last segment of the path, not by the method: a backup is a GET.
+	// The text of an error is sent to the client.
 	Authorize func(*http.Request) error
 
 	// Hosts lists the host names allowed in a request's Host header, in addition to IP addresses and localhost.
@@ -39,8 +42,8 @@ type Options struct {
 	// before Authorize is called. If Hosts is set, the check also applies to read-only requests.
 	Hosts []string
 
-	// Private makes the read-only routes (status, groups and metrics) require the Token or approval by Authorize,
-	// too.
+	// Private makes the metrics require the Token or approval by Authorize, too. If neither is set, the handler
+	// serves only the probes.
 	Private bool
 
 	// Restore enables the "restore" route. The function must call replica.Member.Restore with ctx, r and a new state
@@ -119,7 +122,7 @@ var routes = map[string]route{
 	"ok-to-stop": {http.MethodGet, probing, (*handler).getOKToStop},
 	"status":     {http.MethodGet, reading, (*handler).getStatus},
 	"groups":     {http.MethodGet, reading, (*handler).getGroups},
-	"metrics":    {http.MethodGet, reading, (*handler).getMetrics},
+	"metrics":    {http.MethodGet, measuring, (*handler).getMetrics},
 	"bootstrap":  {http.MethodPost, managing, (*handler).postBootstrap},
 	"add":        {http.MethodPost, managing, changing(add, 0)},
 	"replace":    {http.MethodPost, managing, (*handler).postReplace},
@@ -146,9 +149,16 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err := h.serve(w, r); err != nil {
 		e := errorOf(err)
 		if e.Code == CodeToken {
-			w.Header().Set("WWW-Authenticate", `Bearer realm="replica"`)
+			h.askForToken(w, r)
 		}
 		writeJSON(w, e.status(), e)
+	}
+}
+
+func (h *handler) askForToken(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("WWW-Authenticate", `Bearer realm="replica"`)
+	if m, _, err := h.memberOf(r); err == nil {
+		w.Header().Set(access.ClusterHeader, access.ClusterMark(m.Status().Cluster))
 	}
 }
 

@@ -32,7 +32,7 @@ func (h *handler) probe(w http.ResponseWriter, r *http.Request, ofHost func() st
 	} else {
 		return err
 	}
-	if problem != "" && h.guard.check(r, reading) != nil {
+	if problem != "" && h.guard.check(r, measuring) != nil && !h.guard.admitted(r) {
 		problem = "not ok"
 	}
 	answerProbe(w, problem)
