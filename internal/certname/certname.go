@@ -1,4 +1,4 @@
-// Package certname chooses the name that a peer's certificate must have.
+// Package certname chooses the name that a peer's certificate must have, and tells whether it is that of a member.
 //
 // A certificate can name an IPv6 address with a zone in two ways: as an IP address, which has no zone, or as a DNS
 // name with the zone. A handshake of crypto/tls checks only one name.

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/raft/raft/replica"
+	"github.com/raft/raft/replica/certs"
 )
 
 // docs/operate/network.md shows this function.
@@ -27,5 +28,13 @@ func TestVerifyMemberAcceptsOnlyTheNameOfMembers(t *testing.T) {
 	} {
 		err := cfg.VerifyMember(1, &x509.Certificate{DNSNames: []string{"host.example.com", name}})
 		assert.Equal(t, accepted, err == nil, name)
+	}
+}
+
+func TestIsMemberTakesAddressesWithAndWithoutPorts(t *testing.T) {
+	own := certs.ForHosts("a", []string{"a.example"})
+	for host, want := range map[string]bool{"b.example": true, "fd00::3": true, "d.example": true, "web.example": false} {
+		got := certs.IsMember(certs.ForHosts("other", []string{host}), own, "localhost:7000", "b.example:7000", "[fd00::3]:7000", "d.example")
+		assert.Equal(t, want, got, host)
 	}
 }
