@@ -142,15 +142,15 @@ func TestPeerAddressHasPort(t *testing.T) {
 
 func TestPeerErrors(t *testing.T) {
 	m := newCluster(t, false).start(1, "")
-	require.ErrorIs(t, m.AddPeer(0, "http://host:1"), ErrPeerID)
-	require.ErrorIs(t, m.AddPeer(1, "http://host:1"), ErrPeerID)
+	require.ErrorIs(t, m.AddPeer(0, "http://localhost:1"), ErrPeerID)
+	require.ErrorIs(t, m.AddPeer(1, "http://localhost:1"), ErrPeerID)
 	require.ErrorIs(t, m.AddPeer(2, "host:1"), ErrURL)
-	require.ErrorIs(t, m.UpdatePeer(2, "http://host:1"), ErrUnknownPeer)
+	require.ErrorIs(t, m.UpdatePeer(2, "http://localhost:1"), ErrUnknownPeer)
 	require.ErrorIs(t, m.UpdatePeer(2, "host"), ErrURL)
 	m.RemovePeer(2)
 	m.Transport.Stop()
-	require.ErrorIs(t, m.AddPeer(2, "http://host:1"), ErrStopped)
-	require.ErrorIs(t, m.UpdatePeer(2, "http://host:1"), ErrStopped)
+	require.ErrorIs(t, m.AddPeer(2, "http://localhost:1"), ErrStopped)
+	require.ErrorIs(t, m.UpdatePeer(2, "http://localhost:1"), ErrStopped)
 	m.RemovePeer(2)
 }
 

@@ -41,7 +41,7 @@ const (
 	ReasonWrongCluster Reason = "wrong-cluster"
 	// ReasonWrongReceiver: the sender addressed its handshake to a different member id (421).
 	ReasonWrongReceiver Reason = "wrong-receiver"
-	// ReasonUnverified: TLS or a certificate is missing, or VerifyPeer refused the sender (401).
+	// ReasonUnverified: TLS or a certificate is missing, or the certificate is not that of the member (401).
 	ReasonUnverified Reason = "unverified"
 	// ReasonUnknownSender: the sender is not a peer of this member (403).
 	ReasonUnknownSender Reason = "unknown-sender"

@@ -29,6 +29,7 @@ func greeting() *http.Request { return greetingFrom(1, 2) }
 
 func greetingFrom(from, to uint64) *http.Request {
 	r := httptest.NewRequest(http.MethodGet, Path, nil)
+	r.RemoteAddr = "127.0.0.1:1"
 	r.Header = completed(hello{from: from, kind: kindBulk}, to).header()
 	return r
 }

@@ -474,16 +474,25 @@ func newPKI(t testing.TB) *pki {
 
 func memberName(id uint64) string { return fmt.Sprintf("member-%d", id) }
 
-func (p *pki) issue(id uint64) tls.Certificate {
+func (p *pki) issue(id uint64) tls.Certificate { return p.issueTo(memberName(id), "fe80::7%eth0") }
+
+// issueTo takes host names and SPIFFE IDs. The certificate also names 127.0.0.1, as those of raftctl do.
+func (p *pki) issueTo(commonName string, names ...string) tls.Certificate {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(p.t, err)
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(int64(id) + 1), Subject: pkix.Name{CommonName: memberName(id)},
+		Subject:   pkix.Name{CommonName: commonName},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth},
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-		DNSNames:    []string{"fe80::7%eth0"},
+	}
+	for _, name := range names {
+		if u, err := url.Parse(name); err == nil && u.Scheme == "spiffe" {
+			template.URIs = append(template.URIs, u)
+		} else {
+			template.DNSNames = append(template.DNSNames, name)
+		}
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, p.cert, &key.PublicKey, p.key)
 	require.NoError(p.t, err)

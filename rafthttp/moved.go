@@ -20,6 +20,7 @@ func (t *Transport) dial(ctx context.Context, p *peer, h hello) (*conn, error) {
 	c, err := t.dialAt(ctx, p, base, h)
 	if err == nil {
 		p.detour.Store(nil)
+		p.provenAt.Store(base)
 	}
 	if err == nil || ctx.Err() != nil || reachedPeer(err) {
 		return c, err

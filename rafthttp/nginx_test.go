@@ -49,7 +49,9 @@ func TestNginxCarriesCluster(t *testing.T) {
 			reloadProxies(d, proxies)
 			d.write([]byte("after the reload"))
 			if secure {
-				requireClientCheck(t, ca, replaceOnce(t, d.urls[1], "http:", "https:"))
+				url := replaceOnce(t, d.urls[1], "http:", "https:")
+				requireRefusal(t, ca, url, "No required SSL certificate")
+				requireRefusal(t, ca, url, "403 Forbidden", ca.IssueTo("web"))
 			}
 		})
 	}
@@ -146,14 +148,14 @@ func allStreams(servers []*server) (streams []rafthttp.StreamStats) {
 	return streams
 }
 
-// requireClientCheck checks that the proxy at url refuses a client without a certificate.
-func requireClientCheck(t *testing.T, ca rafthttp.TestCA, url string) {
-	client := &http.Client{Timeout: time.Minute, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: ca.Pool}}}
+// requireRefusal checks that the proxy at url refuses a client with these certificates.
+func requireRefusal(t *testing.T, ca rafthttp.TestCA, url, text string, certs ...tls.Certificate) {
+	client := &http.Client{Timeout: time.Minute, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: ca.Pool, Certificates: certs}}}
 	defer client.CloseIdleConnections()
 	response, err := client.Get(url + rafthttp.Path)
 	require.NoError(t, err)
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
 	require.NoError(t, err)
-	require.Contains(t, string(body), "No required SSL certificate")
+	require.Contains(t, string(body), text)
 }

@@ -28,7 +28,9 @@ type peer struct {
 
 	// answeredAt is the URL at which the peer last accepted a connection, or nil.
 	answeredAt atomic.Pointer[url.URL]
-	detour     atomic.Pointer[detour]
+	// provenAt is like answeredAt, but only for URLs of AddPeer and UpdatePeer.
+	provenAt atomic.Pointer[url.URL]
+	detour   atomic.Pointer[detour]
 	// maxFrame is the largest frame that both sides accept, as far as this side knows.
 	maxFrame atomic.Int64
 	// removedUs is set when the peer says that this member was removed from the cluster. While it

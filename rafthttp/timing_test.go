@@ -275,7 +275,7 @@ func shakePipe(t *testing.T, n *pipeNet, m *member, kind streamKind) (c *conn, r
 	tr := &Transport{cfg: Config{ID: 1, ClusterID: testCluster, IdleTimeout: time.Hour, WriteTimeout: time.Hour}}
 	u, err := parseURL(m.url, false)
 	require.NoError(t, err)
-	c, err = tr.handshake(t.Context(), raw, u, completed(hello{from: 1, kind: kind}, m.id))
+	c, err = tr.handshake(t.Context(), raw, nil, u, completed(hello{from: 1, kind: kind}, m.id))
 	return c, raw, err
 }
 

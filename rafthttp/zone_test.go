@@ -3,6 +3,7 @@ package rafthttp
 import (
 	"crypto/tls"
 	"net"
+	"net/url"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -27,7 +28,7 @@ func TestTLSTakesAddressWithOrWithoutZone(t *testing.T) {
 		raw, err := net.Dial("tcp", l.Addr().String())
 		require.NoError(t, err)
 		defer raw.Close()
-		_, err = transport.secure(t.Context(), raw, 2, host)
+		_, err = transport.secure(t.Context(), raw, &peer{id: 2, url: &url.URL{Host: "[" + host + "]"}}, host)
 		return err == nil
 	}
 	for host, attempts := range map[string][]bool{

@@ -192,6 +192,7 @@ func (m *Member) open(ctx context.Context) (err error) {
 		AdmitPeer:       func(id uint64, _ string) bool { return m.security.strangers.admit(id, m.node.Members()) },
 		TLS:             m.security.toPeers(),
 		VerifyPeer:      m.security.verifyPeer(),
+		Plaintext:       m.cfg.Insecure,
 		DialContext:     m.cfg.DialContext,
 		Logger:          slog.New(routine{m.log.Handler()}),
 	})

@@ -88,7 +88,7 @@ func Ours(cfg Config) (Member, error) {
 }
 
 func (n *ours) startTransport(cfg Config) (err error) {
-	n.transport, err = rafthttp.New(rafthttp.Config{ID: cfg.ID, ClusterID: 1, Raft: rafthttp.ForNode(n.raft)})
+	n.transport, err = rafthttp.New(rafthttp.Config{ID: cfg.ID, ClusterID: 1, Raft: rafthttp.ForNode(n.raft), Plaintext: true})
 	if err != nil {
 		return err
 	}
