@@ -86,9 +86,10 @@ func TestPageStartsANewCluster(t *testing.T) {
 	server := httptest.NewServer(c.on(2).handler)
 	t.Cleanup(server.Close)
 	p := browser.Open(t, server.URL, browser.Window{Width: 390})
-	shows(p, "advice", "volumes are mounted")
+	shows(p, "verdict", "Locked")
 	holds(p, "!"+offered)
 	unlock(p)
+	shows(p, "advice", "volumes are mounted")
 	holds(p, offered)
 	pictures(p, "new", 0)
 

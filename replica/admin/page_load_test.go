@@ -97,14 +97,15 @@ func TestPageUnderLoad(t *testing.T) {
 	server := httptest.NewServer(admin.Handler(members[0], withToken))
 	defer server.Close()
 	p := browser.Open(t, server.URL, browser.Window{Width: 390})
+	shows(p, "verdict", "Locked")
+	holds(p, noActions)
+	pictures(p, "locked", 0)
+	unlock(p)
 	shows(p, "verdict", "Healthy")
 	holds(p, allBusy)
 	if _, size := raftlog.OS().(disk.Measurable).Space(t.TempDir()); size > 0 {
 		holds(p, `all('[data-figure=disk] .value:not(.absent)').length === 4`)
 	}
-	holds(p, noActions)
-	pictures(p, "locked", 0)
-	unlock(p)
 	holds(p, `all('[data-action=lead]').length === 2 && all('button:disabled').length === 0`)
 	pictures(p, "healthy", 10*time.Second)
 

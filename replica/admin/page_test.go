@@ -42,6 +42,21 @@ func unlock(p *browser.Page) {
 	p.Until("document.getElementById('unlock').hidden")
 }
 
+func TestPageShowsNothingWithoutTheToken(t *testing.T) {
+	server := httptest.NewServer(admin.Handler(oddMember{}, withToken))
+	t.Cleanup(server.Close)
+	p := browser.Open(t, server.URL, browser.Window{})
+	shows(p, "summary", "needs the admin token")
+	p.Screenshot("locked")
+	require.Equal(t, "token", p.Focused())
+	p.Type(token + "0")
+	p.Press("Enter", false)
+	shows(p, "locked", "is not the one")
+	require.NotContains(t, p.See("document.body.innerText"), "host:1")
+	unlock(p)
+	shows(p, "member-1", "host:1")
+}
+
 // shows waits until an element contains a text.
 func shows(p *browser.Page, id, text string) {
 	var done bool
@@ -108,7 +123,7 @@ func TestPageKeepsTextAndLargeIDs(t *testing.T) {
 func TestPageShowsOnlyWhatItKnows(t *testing.T) {
 	var seconds atomic.Uint64
 	var proxy atomic.Pointer[http.HandlerFunc]
-	files := admin.Handler(oddMember{}, withToken)
+	files := admin.Handler(oddMember{}, admin.Options{})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/status" {
 			files.ServeHTTP(w, r)

@@ -41,7 +41,9 @@ async function load() {
 // showLock shows why nothing can be changed, and asks for the token if that helps.
 function showLock(locked) {
   const needsToken = locked?.code === 'token';
+  const appears = needsToken && $('unlock').hidden;
   $('unlock').hidden = !needsToken;
+  if (appears && document.activeElement === document.body) $('token').focus();
   say('locked', !locked || needsToken && !hasToken() ? '' : locked.error, needsToken);
 }
 
