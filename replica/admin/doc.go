@@ -10,11 +10,11 @@
 //
 //	route           body     response
 //	GET  ./                  the status page
-//	GET  status              Status
+//	GET  status              Status. Parameter: survey=true, on a Host
 //	GET  groups              Groups, on a Host. Parameters: offset, and limit (default 100)
 //	GET  health              text; 200 or 503
 //	GET  ready               text; 200 or 503
-//	GET  ok-to-stop          text; 200 or 503. Parameter: wait
+//	GET  ok-to-stop          text; 200 or 503. Parameters: wait, reserve=true
 //	GET  metrics             the Prometheus text format
 //	POST bootstrap           Result
 //	POST add        Change   Result. Needs Address, or Member to promote or demote it
@@ -51,6 +51,8 @@
 //
 // # Health and readiness
 //
+// A probe responds with "ok", or with one of a few fixed phrases. The status has the details.
+//
 // health is for a liveness probe. It fails only if the member or host has stopped, and never because of other
 // members: a restart would not help then.
 //
@@ -71,20 +73,28 @@
 // # Stopping a member
 //
 // ok-to-stop succeeds if the other voters are a working majority without this member. It asks them, and counts only
-// those that respond and have caught up. On failure, the response gives the reason. With wait=10m, or timeout=10m,
+// those that respond and have caught up. [Status].MustStay gives the reason for a failure. With wait=10m, or timeout=10m,
 // it waits up to that long for the check to pass, and then reserves the stop: the others count this member as
 // stopped for a minute, or until it restarts. Meanwhile the member does not count towards fault tolerance, and the
 // leader rejects any membership change after which the majority would depend on it. A Host may stop if the others
 // are a majority in each group that it runs. The check always passes for a member that has already stopped.
 //
-// Without wait, no stop is reserved: two members that ask at the same moment may both succeed. Like the probes, the
-// route needs no token.
+// Without wait, no stop is reserved: two members that ask at the same moment may both succeed. If the handler has a
+// token or Options.Authorize, a request that they do not admit waits too, but reserves nothing. If that request
+// has a wrong token, or the parameter reserve=true, it then gets an [Error] in place of "ok".
 //
 // # Access
 //
-// Anyone who reaches the handler may read, unless Options.Private is set. POST and backup need Options.Token, or
-// approval by Options.Authorize. Cross-origin browser requests for these routes are rejected. Serve the handler
-// with TLS if others can read the network: the token and the backups pass through it.
+//	route                        without Token and Authorize   with one of them
+//	probes, files of the page    open                          open
+//	metrics                      open, unless Private          open, unless Private
+//	status, groups               open, unless Private          guarded
+//	POST, backup                 refused                       guarded
+//
+// A guarded route needs Options.Token, or approval by Options.Authorize. A browser's request from another site
+// changes nothing, reserves no stop, and gets no backup. The handler sends no CORS headers, so that site cannot read
+// any response either. Serve the handler with TLS if others can read the network: the token and the backups pass
+// through it.
 //
 // To download a backup from the status page, the browser must stay with one member: a load balancer must not spread
 // its requests.

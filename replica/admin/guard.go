@@ -14,6 +14,7 @@ type right int
 const (
 	probing   right = iota // every request has it
 	measuring              // guarded by Options.Private
+	redeeming              // the route itself checks a ticket
 	reading                // also guarded as soon as there is a token, or Options.Authorize
 	managing               // always guarded
 )
@@ -58,7 +59,7 @@ func (g *guard) admitted(r *http.Request) bool { return g.admit(r) == nil }
 // check returns why a request lacks a right, or nil.
 func (g *guard) check(r *http.Request, needs right) *Error {
 	switch {
-	case needs == probing:
+	case needs == probing || needs == redeeming:
 		return nil
 	case needs == managing && g.isForeign(r):
 		return errorf(CodeForbidden, "rejected a cross-origin request from another site. "+
@@ -69,6 +70,14 @@ func (g *guard) check(r *http.Request, needs right) *Error {
 		return g.checkHost(r)
 	}
 	return nil
+}
+
+// checkReserving returns why a request may not reserve a stop, or nil.
+func (g *guard) checkReserving(r *http.Request) *Error {
+	if !g.hasLock() && !g.isForeign(r) {
+		return nil
+	}
+	return g.check(r, managing)
 }
 
 // isForeign reports whether a browser has sent the request for another site. The browser adds its cookies and certificates even then.

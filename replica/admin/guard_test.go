@@ -1,7 +1,6 @@
 package admin_test
 
 import (
-	"errors"
 	"net/http"
 	"net/http/httptest"
 	"path"
@@ -16,12 +15,7 @@ import (
 )
 
 func TestAccess(t *testing.T) {
-	cookie := func(r *http.Request) error {
-		if _, err := r.Cookie("session"); err != nil {
-			return errors.New("log in first")
-		}
-		return nil
-	}
+	cookie := needsCookie
 	publicStatus := func(r *http.Request) error {
 		if name := path.Base(r.URL.Path); name == "status" || name == "groups" {
 			return nil

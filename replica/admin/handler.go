@@ -85,6 +85,7 @@ type handler struct {
 	warm atomic.Bool
 	// surveying holds a value while all groups of the Host are being surveyed.
 	surveying chan struct{}
+	strangers *strangers
 }
 
 // logPatience is how long a call waits for a logger that blocks.
@@ -96,6 +97,7 @@ func Handler(target Target, options Options) http.Handler {
 	log := logqueue.New(cmp.Or(options.Logger, slog.Default()), logPatience).Logger()
 	h := &handler{restore: options.Restore, metrics: options.Metrics, log: log, surveying: make(chan struct{}, 1)}
 	h.shell = options.Shell
+	h.strangers = newStrangers()
 	h.scripts = make(chan struct{}, mostScripts)
 	switch t := target.(type) {
 	case replica.AnyMember:
@@ -117,9 +119,9 @@ type route struct {
 }
 
 var routes = map[string]route{
-	"health":     {http.MethodGet, probing, (*handler).getHealth},
-	"ready":      {http.MethodGet, probing, (*handler).getReady},
-	"ok-to-stop": {http.MethodGet, probing, (*handler).getOKToStop},
+	"health":     {http.MethodGet, probing, asProbe((*handler).getHealth)},
+	"ready":      {http.MethodGet, probing, asProbe((*handler).getReady)},
+	"ok-to-stop": {http.MethodGet, probing, asProbe((*handler).getOKToStop)},
 	"status":     {http.MethodGet, reading, (*handler).getStatus},
 	"groups":     {http.MethodGet, reading, (*handler).getGroups},
 	"metrics":    {http.MethodGet, measuring, (*handler).getMetrics},
@@ -136,8 +138,8 @@ var routes = map[string]route{
 	"shell":      {http.MethodPost, managing, (*handler).postShell},
 	// These are for the page and for raftctl only: see tickets. A ticket is its own permission.
 	"ticket":   {http.MethodPost, managing, (*handler).postTicket},
-	"download": {http.MethodGet, probing, (*handler).getDownload},
-	"progress": {http.MethodGet, probing, (*handler).getProgress},
+	"download": {http.MethodGet, redeeming, (*handler).getDownload},
+	"progress": {http.MethodGet, redeeming, (*handler).getProgress},
 }
 
 //go:embed page
@@ -181,6 +183,14 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
 		w.Header().Set("Allow", method)
 		return errorf(CodeMethod, "this route needs the HTTP method %s", method)
 	}
+	err := h.serveRoute(w, r, route)
+	if err != nil && (route.needs == probing || route.needs == measuring) {
+		return withFixedText(err)
+	}
+	return err
+}
+
+func (h *handler) serveRoute(w http.ResponseWriter, r *http.Request, route route) error {
 	if refusal := h.guard.check(r, route.needs); refusal != nil {
 		return refusal
 	}

@@ -106,6 +106,13 @@ func (c client) status() admin.Status {
 	return decode[admin.Status](c.t, c.get("status"), http.StatusOK)
 }
 
+// mustStay requires that ok-to-stop fails, and returns the reason from the status.
+func (c client) mustStay() string {
+	c.t.Helper()
+	require.Equal(c.t, http.StatusServiceUnavailable, c.get("ok-to-stop").Code)
+	return decode[admin.Status](c.t, c.get("status?survey=true"), http.StatusOK).MustStay
+}
+
 // post makes a call that must succeed, and returns its message.
 func (c client) post(route string, change admin.Change) string {
 	c.t.Helper()

@@ -76,6 +76,9 @@ type Status struct {
 	// replica.Status.NeedsBootstrap; for a whole Host, it is set if any group needs the request.
 	Empty          bool `json:"empty,omitempty"`
 	NeedsBootstrap bool `json:"needs_bootstrap,omitempty"`
+	// MustStay explains why the route ok-to-stop fails on the member or host that served this request, or is empty. For
+	// a whole Host, it is set only if the request has the parameter survey=true, because each group must be asked.
+	MustStay string `json:"must_stay,omitempty"`
 	// Locked explains why the client has read-only access: it is the error that a request to change the cluster would
 	// get with the same credentials. It is nil if the client may make changes.
 	Locked *Error `json:"locked,omitempty"`

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -11,51 +12,119 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-// answerProbe answers with the problem, or with "ok" if that is empty.
-func answerProbe(w http.ResponseWriter, problem string) {
+// A verdict is the response to a probe. Anyone may read it, so it is one of these constants, and never a text from a
+// status or an error: those may hold addresses, paths and the program's data.
+type verdict string
+
+const (
+	passed verdict = "ok"
+
+	memberClosed   verdict = "this member is closed, or is shutting down"
+	memberRemoved  verdict = "this member was removed from the cluster"
+	memberFailed   verdict = "this member has stopped after a failure: see its logging output"
+	needsBootstrap verdict = "this member has no data, and has found no cluster: check its volume and the other servers. " +
+		`Only a new cluster needs "raftctl bootstrap"`
+	notJoined      verdict = "this member has not joined a cluster yet: see its status"
+	twoClusters    verdict = "two clusters exist: see the status"
+	memberDiverged verdict = "this member may have another state than most members: see its status"
+	filesMissing   verdict = "files that a restart needs are missing: take a backup, and see the status"
+	logFull        verdict = "this member's log cannot grow: check its disk space"
+	memberUnfit    verdict = "this member is unhealthy: see its status"
+	leaderUnknown  verdict = "this member knows no leader: see its status"
+	notCaughtUp    verdict = "this member is catching up, or is not ready for another reason: see its status"
+	notLeader      verdict = "this member is not the leader"
+	stillNeeded    verdict = "the others cannot do without this member now: see the status"
+
+	hostClosed      verdict = "this host is closed"
+	allGroupsFailed verdict = "all groups of this host have failed: see its status"
+	noGroups        verdict = "this host has no groups"
+	noGroupReady    verdict = "no group of this host has a leader and is ready: see its status"
+	groupsAwaited   verdict = "this host is waiting for groups to start or to catch up: see its status"
+	groupStopped    verdict = "this group does not run on this host: see its status"
+)
+
+// fixedErrors replace the messages of errors on the routes of probes and metrics. CodeNotFound names only a group number.
+var fixedErrors = map[Code]string{
+	CodeInvalid: "a parameter is invalid: group must be a whole number, wait and timeout must be durations such as 30s, " +
+		"and on a Host, leader needs the parameter group=N",
+	CodeToken:       `this request needs the admin token, in the header "Authorization: Bearer TOKEN"`,
+	CodeForbidden:   "this request is not authorized: a request for the status gives the cause",
+	CodeUnavailable: string(groupStopped),
+}
+
+// withFixedText returns an error with the code of err, and without any free text.
+func withFixedText(err error) *Error {
+	e := errorOf(err)
+	if e.Code == CodeNotFound {
+		return e
+	}
+	return &Error{Code: e.Code, Message: cmp.Or(fixedErrors[e.Code], "the request has failed")}
+}
+
+func (v verdict) send(w http.ResponseWriter) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	if problem != "" {
+	if v != passed {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
-	fmt.Fprintln(w, cmp.Or(problem, "ok"))
+	fmt.Fprintln(w, v)
 }
 
-// probe answers with the problem that one of the functions finds. With Options.Private, strangers do not learn which.
-func (h *handler) probe(w http.ResponseWriter, r *http.Request, ofHost func() string, ofMember func(replica.AnyMember) string) error {
-	var problem string
+// judge returns the verdict of the function that applies to a request.
+func (h *handler) judge(r *http.Request, ofHost func() verdict, ofMember func(m replica.AnyMember, group uint64) verdict) (verdict, error) {
 	if h.wholeHost(r) {
-		problem = ofHost()
-	} else if m, _, err := h.memberOf(r); err == nil {
-		problem = ofMember(m)
-	} else if errorOf(err).Code == CodeUnavailable {
-		problem = err.Error()
-	} else {
+		return ofHost(), nil
+	}
+	m, group, err := h.memberOf(r)
+	switch {
+	case err == nil:
+		return ofMember(m, group), nil
+	case errorOf(err).Code == CodeUnavailable:
+		return groupStopped, nil
+	}
+	return "", err
+}
+
+// asProbe makes a route that sends the verdict of a function.
+func asProbe(probe func(*handler, http.ResponseWriter, *http.Request) (verdict, error)) func(*handler, http.ResponseWriter, *http.Request) error {
+	return func(h *handler, w http.ResponseWriter, r *http.Request) error {
+		v, err := probe(h, w, r)
+		if err == nil {
+			v.send(w)
+		}
 		return err
 	}
-	if problem != "" && h.guard.check(r, measuring) != nil && !h.guard.admitted(r) {
-		problem = "not ok"
-	}
-	answerProbe(w, problem)
-	return nil
 }
 
-func (h *handler) getHealth(w http.ResponseWriter, r *http.Request) error {
-	return h.probe(w, r, func() string { return hostEnded(h.host) }, ended)
+func (h *handler) getHealth(_ http.ResponseWriter, r *http.Request) (verdict, error) {
+	return h.judge(r, h.hostHealth, func(m replica.AnyMember, _ uint64) verdict { return memberHealth(m) })
 }
 
-// hostEnded returns why a host is closed or all its groups have failed, or "".
-func hostEnded(host *replica.Host) string {
-	if notify.IsClosed(host.Done()) {
-		return replica.ErrClosed.Error()
+func memberHealth(m replica.AnyMember) verdict {
+	if !notify.IsClosed(m.Done()) {
+		return passed
 	}
-	if slices.ContainsFunc(host.Groups(), func(group uint64) bool { return host.Member(group) != nil }) {
-		return ""
+	switch err := m.Err(); {
+	case errors.Is(err, replica.ErrRemoved):
+		return memberRemoved
+	case err == nil:
+		return memberClosed
 	}
-	groups := host.Status()
+	return memberFailed
+}
+
+// hostHealth fails if the host is closed, or all its groups have failed.
+func (h *handler) hostHealth() verdict {
+	if notify.IsClosed(h.host.Done()) {
+		return hostClosed
+	}
+	if slices.ContainsFunc(h.host.Groups(), func(group uint64) bool { return h.host.Member(group) != nil }) {
+		return passed
+	}
+	groups := h.host.Status()
 	if len(groups) == 0 || slices.ContainsFunc(groups, func(g replica.GroupStatus) bool { return !hasFailed(g) }) {
-		return ""
+		return passed
 	}
-	return fmt.Sprintf("all groups have failed, such as group %d: %s", groups[0].Group, groups[0].Stopped)
+	return allGroupsFailed
 }
 
 func hasFailed(g replica.GroupStatus) bool {
@@ -65,65 +134,85 @@ func hasFailed(g replica.GroupStatus) bool {
 		!phrase.Removed.In(g.Stopped)
 }
 
-func (h *handler) getReady(w http.ResponseWriter, r *http.Request) error {
+func (h *handler) getReady(_ http.ResponseWriter, r *http.Request) (verdict, error) {
 	onlyLeader := r.URL.Query().Has("leader")
 	if onlyLeader && h.wholeHost(r) {
-		return errorf(CodeInvalid, "each group of a Host has its own leader: choose one, with the parameter group=N")
+		return "", &Error{Code: CodeInvalid}
 	}
-	return h.probe(w, r, h.checkHost, func(m replica.AnyMember) string {
+	return h.judge(r, h.checkHost, func(m replica.AnyMember, _ uint64) verdict {
 		s := m.Status()
-		problem := cmp.Or(ended(m), s.Unready)
-		switch {
-		case problem == "" && len(s.Members) == 0: // Done is closed only when the machine has returned
-			return "this member is shutting down"
-		case problem == "" && onlyLeader && s.Leader != s.ID:
-			return "this member is not the leader"
+		switch v := memberHealth(m); {
+		case v != passed:
+			return v
+		case s.Unready != "":
+			return whyUnready(&s)
+		case len(s.Members) == 0: // Done is closed only when the state machine has returned
+			return memberClosed
+		case onlyLeader && s.Leader != s.ID:
+			return notLeader
 		}
-		return problem
+		return passed
 	})
 }
 
-// checkHost returns why the host is not ready, or "". It remembers whether the groups have caught up.
-func (h *handler) checkHost() string {
-	if why := hostEnded(h.host); why != "" {
-		return why
+// whyUnready returns the most urgent fact about a member that is not ready.
+func whyUnready(s *replica.Status) verdict {
+	own, _ := roster(s.Members).byID(s.ID)
+	switch {
+	case s.NeedsBootstrap:
+		return needsBootstrap
+	case s.Waiting != "":
+		return notJoined
+	case s.Removed:
+		return memberRemoved
+	case s.Split != "":
+		return twoClusters
+	case own.Diverged:
+		return memberDiverged
+	case s.FilesMissing:
+		return filesMissing
+	case own.Full:
+		return logFull
+	case own.Unfit:
+		return memberUnfit
+	case s.Leader == 0:
+		return leaderUnknown
+	}
+	return notCaughtUp
+}
+
+// checkHost returns whether the host is ready. It remembers whether the groups have caught up.
+func (h *handler) checkHost() verdict {
+	if v := h.hostHealth(); v != passed {
+		return v
 	}
 	groups := h.host.Status()
 	if len(groups) == 0 {
-		return "this host has no groups"
+		return noGroups
 	}
-	var why string
-	if !slices.ContainsFunc(groups, func(g replica.GroupStatus) bool { return unready(g) == "" }) {
-		why = nameGroups("no group of this host has a leader and is ready: ", groups, unready)
-	} else if !h.warm.Load() {
-		why = nameGroups("waiting for ", groups, awaited)
+	v := passed
+	switch {
+	case slices.ContainsFunc(groups, isReady):
+		if !h.warm.Load() && slices.ContainsFunc(groups, isAwaited) {
+			v = groupsAwaited
+		}
+	case slices.ContainsFunc(groups, func(g replica.GroupStatus) bool { return g.NeedsBootstrap }):
+		v = needsBootstrap
+	default:
+		v = noGroupReady
 	}
-	h.warm.Store(why == "")
-	return why
+	h.warm.Store(v == passed)
+	return v
 }
 
-func unready(g replica.GroupStatus) string { return cmp.Or(g.Stopped, g.Unready) }
+func isReady(g replica.GroupStatus) bool { return g.Stopped == "" && g.Unready == "" }
 
-// awaited is like unready, but leaves out a group that would not become ready by waiting.
-func awaited(g replica.GroupStatus) string {
+// isAwaited reports whether a group is not ready, and may become so by waiting.
+func isAwaited(g replica.GroupStatus) bool {
 	_, t := assess(g)
 	serious := slices.Contains([]trouble{stopped, waiting, noMajority, tooFewFit, diverged}, t)
 	if g.Unready == phrase.LongWithoutLeader || (g.Stopped != phrase.NotStarted && serious) {
-		return ""
+		return false
 	}
-	return unready(g)
-}
-
-// nameGroups describes the groups that have a problem, after a prefix. It returns "" if none has one.
-func nameGroups(prefix string, groups []replica.GroupStatus, problem func(replica.GroupStatus) string) string {
-	n, first := 0, replica.GroupStatus{}
-	for _, g := range slices.Backward(groups) {
-		if problem(g) != "" {
-			n, first = n+1, g
-		}
-	}
-	if n == 0 {
-		return ""
-	}
-	return prefix + some(n, first.Group, problem(first))
+	return !isReady(g)
 }

@@ -23,6 +23,10 @@ func (h *handler) getStatus(w http.ResponseWriter, r *http.Request) error {
 	var s Status
 	if h.wholeHost(r) {
 		s = h.hostStatus(h.host.Status()).Status
+		if r.URL.Query().Get("survey") == "true" {
+			liftDeadlines(w)
+			s.MustStay = h.hostMustStayInTurn(r.Context())
+		}
 	} else {
 		m, group, err := h.memberOf(r)
 		if err != nil {
@@ -89,6 +93,7 @@ func (v *view) describe() Status {
 		Asked:    ID(v.own.ID),
 		Cluster:  v.own.Cluster,
 		HasPeers: v.own.HasPeers,
+		MustStay: v.own.MustStay,
 		Term:     v.term,
 		Level:    OK,
 		Advice:   []string{},

@@ -78,7 +78,8 @@ func TestProbesDuringFoundingAndFailures(t *testing.T) {
 		c := cluster{rafttest.NewCluster(t, 0, newSum, rafttest.Peers(3)), t}
 		c.Start(1)
 		first := c.on(1)
-		first.await("ready", http.StatusServiceUnavailable, "A new cluster needs all its Peers")
+		first.await("ready", http.StatusServiceUnavailable, "has not joined a cluster yet")
+		first.await("status", http.StatusOK, "A new cluster needs all its Peers")
 		require.Equal(t, http.StatusOK, first.get("health").Code)
 		require.Contains(t, first.status().Advice[0], c.Address(3))
 		c.Start(2)
@@ -184,7 +185,8 @@ func TestHostIsReadyWhenAllGroupsHaveCaughtUp(t *testing.T) {
 		}
 		host := startHost(t, network, 3, 2)
 		c := client{t, admin.Handler(host, withToken)}
-		c.await("ready", http.StatusServiceUnavailable, "waiting for group 3 (not started)")
+		c.await("ready", http.StatusServiceUnavailable, "waiting for groups to start")
+		c.await("status", http.StatusOK, "group 3 (not started)")
 		slow := newSum("")
 		slow.delay.Store(int64(50 * time.Millisecond))
 		m, err := replica.Start(t.Context(), host, replica.Group{ID: 3}, slow)

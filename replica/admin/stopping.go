@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/access"
 	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/engine"
@@ -25,39 +26,67 @@ const (
 	surveyedTogether = 256
 )
 
-func (h *handler) getOKToStop(w http.ResponseWriter, r *http.Request) error {
+// A stopCheck returns why a member or host may not stop, or "".
+type stopCheck func(context.Context) string
+
+// getOKToStop lets every request wait, also one with a wrong token: a hook that failed early would let its pod go.
+func (h *handler) getOKToStop(w http.ResponseWriter, r *http.Request) (verdict, error) {
 	wait, err := duration(r, "timeout", 0)
 	if err == nil {
 		wait, err = duration(r, "wait", wait)
 	}
 	if err != nil {
-		return err
+		return "", err
 	}
 	liftDeadlines(w)
-	ctx, end := r.Context(), time.Now().Add(wait)
-	repeat := func(check func(context.Context) string) string {
-		if wait == 0 {
-			return check(ctx)
+	end, refusal := time.Now().Add(wait), h.guard.checkReserving(r)
+	decide := func(subject stopSubject, check stopCheck, lacksFiles func() bool) verdict {
+		attempt := check
+		if refusal != nil {
+			attempt = func(ctx context.Context) string { return h.strangers.share(ctx, subject, check) }
+		} else if wait > 0 {
+			attempt = func(ctx context.Context) string { return depart(ctx, check) }
 		}
-		return departBy(ctx, end, check)
+		switch {
+		case repeatUntil(r.Context(), end, attempt) == "":
+			return passed
+		case lacksFiles():
+			return filesMissing
+		}
+		return stillNeeded
 	}
-	return h.probe(w, r,
-		func() string { return repeat(h.hostMustStay) },
-		func(m replica.AnyMember) string {
-			return repeat(func(ctx context.Context) string { return mustStay(ctx, m) })
-		})
+	v, err := h.judge(r, func() verdict {
+		check := h.hostMustStayInTurn
+		if refusal != nil {
+			check = h.hostMustStay // strangers have their own queue, so that they delay no operator
+		}
+		return decide(stopSubject{wholeHost: true}, check, func() bool { return h.host.Metrics().FilesMissing > 0 })
+	}, func(m replica.AnyMember, group uint64) verdict {
+		check := func(ctx context.Context) string { return mustStay(ctx, m) }
+		return decide(stopSubject{group: group}, check, func() bool { return m.Status().FilesMissing })
+	})
+	if v == passed && wait > 0 && refusal != nil && expectsReservation(r) {
+		return "", refusal
+	}
+	return v, err
 }
 
-// departBy repeats depart until it succeeds, or the end has come.
+// expectsReservation reports whether the client would take "ok" to mean that the stop is reserved.
+func expectsReservation(r *http.Request) bool {
+	_, sendsToken := access.Bearer(r)
+	return sendsToken || r.URL.Query().Get("reserve") == "true"
+}
+
+// repeatUntil repeats an attempt until it succeeds, or the end has come.
 // The pauses are random, so that members which wait for the same one do not get their answers together.
-func departBy(ctx context.Context, end time.Time, check func(context.Context) string) string {
-	why := depart(ctx, check)
+func repeatUntil(ctx context.Context, end time.Time, attempt stopCheck) string {
+	why := attempt(ctx)
 	for why != "" && time.Now().Before(end) {
 		delay := min(time.Until(end), stopPause/2+rand.N(stopPause))
 		if notify.Sleep(ctx, delay) != nil {
 			break
 		}
-		why = depart(ctx, check)
+		why = attempt(ctx)
 	}
 	return why
 }
@@ -65,7 +94,7 @@ func departBy(ctx context.Context, end time.Time, check func(context.Context) st
 // depart announces a stop, and takes that back if the check finds a reason to stay.
 //
 // It first checks without an announcement. Otherwise a member that waits in vain would bar changes of the members.
-func depart(ctx context.Context, check func(context.Context) string) (why string) {
+func depart(ctx context.Context, check stopCheck) (why string) {
 	why = check(ctx)
 	if why != "" {
 		return why
@@ -92,15 +121,19 @@ func mustStay(ctx context.Context, m replica.AnyMember) (why string) {
 	return why
 }
 
-// hostMustStay returns why one of the running groups needs this host, or "".
-func (h *handler) hostMustStay(ctx context.Context) string {
-	// Anyone may ask, and thousands of surveys are costly. So requests take turns.
+// hostMustStayInTurn lets requests take turns, because thousands of surveys are costly.
+func (h *handler) hostMustStayInTurn(ctx context.Context) string {
 	select {
 	case h.surveying <- struct{}{}:
 		defer func() { <-h.surveying }()
 	case <-ctx.Done():
 		return ctx.Err().Error()
 	}
+	return h.hostMustStay(ctx)
+}
+
+// hostMustStay returns why one of the running groups needs this host, or "".
+func (h *handler) hostMustStay(ctx context.Context) string {
 	groups := h.host.Status()
 	if why := neededBy(groups); why != "" {
 		return why
@@ -133,4 +166,18 @@ func neededBy(groups []replica.GroupStatus) string {
 func isLeftOver(g replica.GroupStatus) bool {
 	unreachable := func(m replica.MemberStatus) bool { return m.ID != g.ID && !reachable(m) }
 	return g.Unready == phrase.LongWithoutLeader && !slices.ContainsFunc(g.Members, unreachable)
+}
+
+// nameGroups describes the groups that have a problem, after a prefix. It returns "" if none has one.
+func nameGroups(prefix string, groups []replica.GroupStatus, problem func(replica.GroupStatus) string) string {
+	n, first := 0, replica.GroupStatus{}
+	for _, g := range slices.Backward(groups) {
+		if problem(g) != "" {
+			n, first = n+1, g
+		}
+	}
+	if n == 0 {
+		return ""
+	}
+	return prefix + some(n, first.Group, problem(first))
 }

@@ -49,7 +49,12 @@ func TestOKToStop(t *testing.T) {
 				test.event(c)
 				w := c.on(2).get("ok-to-stop")
 				require.Equal(t, test.status, w.Code, w.Body)
-				require.Contains(t, w.Body.String(), test.says)
+				if why := c.on(2).status().MustStay; test.status == http.StatusOK {
+					require.Equal(t, test.says+"\n", w.Body.String())
+					require.Empty(t, why)
+				} else {
+					require.Contains(t, why, test.says)
+				}
 			})
 		})
 	}
@@ -75,12 +80,13 @@ func TestOKToStopWaits(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		for _, route := range []string{"ok-to-stop?wait=", "ok-to-stop?timeout="} {
 			began := time.Now()
-			require.Contains(t, c.on(2).get(route+"20s").Body.String(), c.Address(3))
+			require.Equal(t, http.StatusServiceUnavailable, c.on(2).get(route+"20s").Code)
 			require.Equal(t, 20*time.Second, time.Since(began))
 			require.Equal(t, http.StatusBadRequest, c.on(2).get(route+"20").Code)
 		}
 		stranger := client{t, admin.Handler(c.Member(2), admin.Options{Private: true})}
-		require.Equal(t, "not ok\n", stranger.get("ok-to-stop").Body.String())
+		require.Equal(t, http.StatusServiceUnavailable, stranger.get("ok-to-stop").Code)
+		require.Contains(t, c.on(2).mustStay(), c.Address(3))
 		back := time.Now().Add(time.Minute)
 		time.AfterFunc(time.Minute, func() { c.Start(3) })
 		require.Equal(t, "ok\n", stranger.get("ok-to-stop?wait=1h").Body.String())
@@ -101,7 +107,7 @@ func TestHostMustStayForOneGroup(t *testing.T) {
 		require.Equal(t, "ok\n", c.get("ok-to-stop").Body.String())
 		require.Equal(t, []int{groups, 1}, []int{first.Metrics().Resting, first.Metrics().Spare}, "asking wakes no group")
 		require.NoError(t, memberOf(third, 299).Close())
-		require.Contains(t, c.get("ok-to-stop").Body.String(), "needed in group 299")
+		require.Contains(t, c.mustStay(), "needed in group 299")
 		require.Equal(t, "ok\n", c.get("ok-to-stop?group=7").Body.String())
 		require.Equal(t, "ok\n", client{t, admin.Handler(third, withToken)}.get("ok-to-stop").Body.String())
 	})
@@ -183,7 +189,7 @@ func TestOKToStopLetsOneWaitingMemberGo(t *testing.T) {
 			}()
 		}
 		first := <-answers
-		assert.Contains(t, c.on(3).get("ok-to-stop").Body.String(), "has been allowed to stop")
+		assert.Contains(t, c.on(3).mustStay(), "has been allowed to stop")
 		assert.InDelta(t, 60, (<-answers).Sub(first).Seconds(), 1, "the first one has not stopped after all")
 	})
 }
