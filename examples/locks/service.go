@@ -98,13 +98,14 @@ func (s service) do(ctx context.Context, c Command, wait time.Duration) (uint64,
 	}
 }
 
-func (s service) routes() *http.ServeMux {
+// routes returns the routes for clients, and the admin handler with these options.
+func (s service) routes(options admin.Options) *http.ServeMux {
 	mux := http.NewServeMux()
 	var checked atomic.Bool
 	mux.HandleFunc("POST /locks/{name}/{op}", func(w http.ResponseWriter, r *http.Request) { s.change(w, r, &checked) })
 	mux.HandleFunc("GET /locks/{name}", s.holder)
-	// The port admits only holders of a certificate, or only this computer. So Authorize has nothing left to check.
-	mux.Handle("/raft/", admin.Handler(s.member, admin.Options{Authorize: func(*http.Request) error { return nil }, Restore: s.restore}))
+	options.Restore = s.restore
+	mux.Handle("/raft/", admin.Handler(s.member, options))
 	return mux
 }
 
@@ -118,7 +119,7 @@ func (s service) change(w http.ResponseWriter, r *http.Request, checked *atomic.
 	}
 	if !checked.Load() {
 		if err := s.skipIfRecovered(r.Context(), wait); err != nil {
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			fail(w, fmt.Errorf("%v", err)) // the request itself was not sent, so its outcome is known
 			return
 		}
 		checked.Store(true)
@@ -206,11 +207,13 @@ func (s service) restore(ctx context.Context, _ uint64, backup io.Reader) error 
 	return nil
 }
 
-// fail answers 504 if the request may have taken effect, and otherwise 503.
+// fail answers 504 if the request may have taken effect, and otherwise 503. Only the log gets the text of the
+// error, which may name servers and files.
 func fail(w http.ResponseWriter, err error) {
-	status := http.StatusServiceUnavailable
+	log.Printf("a request has failed: %q", err)
 	if errors.Is(err, replica.ErrUnknownOutcome) {
-		status = http.StatusGatewayTimeout
+		http.Error(w, "the outcome is unknown: the request may still take effect", http.StatusGatewayTimeout)
+		return
 	}
-	http.Error(w, err.Error(), status)
+	http.Error(w, "this member cannot serve the request: its log says why", http.StatusServiceUnavailable)
 }

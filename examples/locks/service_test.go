@@ -16,6 +16,7 @@ import (
 
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
+	"github.com/raft/raft/replica/admin"
 )
 
 // cluster is three services on a network in memory.
@@ -40,7 +41,7 @@ func newCluster(t *testing.T) cluster {
 // serve runs the service on a member that has just started.
 func (c cluster) serve(id uint64) {
 	s := service{c.Member(id)}
-	c.routes[id] = s.routes()
+	c.routes[id] = s.routes(admin.Options{Authorize: new(gate).admit})
 	go s.keepTime(c.t.Context())
 }
 
@@ -178,7 +179,7 @@ func TestBadRequestsAreRefused(t *testing.T) {
 		"a/acquire?ttl=0s", "a/acquire?ttl=10", "a/acquire?wait=2h", "a/acquire?wait=-1s", "a/renew?token=x",
 	} {
 		w := httptest.NewRecorder()
-		service{}.routes().ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/locks/"+target, nil))
+		service{}.routes(admin.Options{}).ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/locks/"+target, nil))
 		assert.Equal(t, http.StatusBadRequest, w.Code, target)
 	}
 }

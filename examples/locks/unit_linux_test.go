@@ -21,7 +21,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/examples/internal/processes"
-	"github.com/raft/raft/internal/testing/ci"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/replica/admin"
@@ -168,12 +167,7 @@ func filesIn(t *testing.T, dir string) map[string]string {
 }
 
 func TestUnitKeepsMembersAndLetsRaftctlWork(t *testing.T) {
-	tier.Slow(t)
-	ci.NeedGo(t)
-	program := filepath.Join(t.TempDir(), "raftctl")
-	out, err := exec.Command("go", "build", "-buildvcs=false", "-trimpath", "-o", program, "../../cmd/raftctl").CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	shipped := shippedUnit(t)
+	program, shipped := buildRaftctl(t), shippedUnit(t)
 	for name, tc := range map[string]struct {
 		first    unit
 		restarts [][]int

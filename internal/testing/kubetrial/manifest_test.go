@@ -69,6 +69,7 @@ func TestManifestSettings(t *testing.T) {
 		{"evictions", "PodDisruptionBudget.spec.selector.matchLabels", labels},
 		{"a recovery", "StatefulSet.metadata.labels", labels},
 		{"a frozen process", containerPath + "livenessProbe.terminationGracePeriodSeconds", "30"},
+		{"a start that hangs", containerPath + "startupProbe.terminationGracePeriodSeconds", "30"},
 		{"updates", containerPath + "readinessProbe.httpGet.path", "/raft/ready"},
 		{"waiting for a majority", containerPath + "startupProbe.httpGet.path", "/raft/health"},
 		{"waiting for a majority", containerPath + "livenessProbe.httpGet.path", "/raft/health"},
@@ -79,10 +80,11 @@ func TestManifestSettings(t *testing.T) {
 
 func TestGracePeriodOutlastsTheHook(t *testing.T) {
 	m := manifest(t)
-	wait, found := strings.CutPrefix(m[containerPath+"lifecycle.preStop.httpGet.path"], "/raft/ok-to-stop?wait=")
+	wait, found := strings.CutPrefix(m[containerPath+"lifecycle.preStop.exec.command.2"], "--wait=")
 	require.True(t, found)
 	assert.Greater(t, must(time.ParseDuration(m[podPath+"terminationGracePeriodSeconds"]+"s")), must(time.ParseDuration(wait)))
-	assert.Contains(t, m[containerPath+"args"], "-probes=:"+m[containerPath+"lifecycle.preStop.httpGet.port"])
+	assert.Contains(t, m[containerPath+"args"], "-listen=:8000 ")
+	assert.Equal(t, "--url=https://127.0.0.1:8000/raft/", m[containerPath+"lifecycle.preStop.exec.command.3"])
 }
 
 func TestPeersAndCertificateNameEachPod(t *testing.T) {

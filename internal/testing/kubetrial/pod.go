@@ -56,6 +56,7 @@ type probe struct {
 		Path string
 		Port any // a name or a number
 	}
+	Exec                                            struct{ Command []string }
 	PeriodSeconds, TimeoutSeconds, FailureThreshold int
 
 	due      time.Time
@@ -167,7 +168,7 @@ func (w *worker) runContainer() {
 			stopping = true
 			go func() {
 				began := time.Now()
-				err := w.get(running, &c.Lifecycle.PreStop)
+				err := w.runHook(running, &c.Lifecycle.PreStop)
 				log.Printf("%s hook: %v after %v", w.Metadata.Name, err, time.Since(began))
 				_ = cmd.Process.Signal(syscall.SIGTERM) // fails if it has ended
 			}()
@@ -179,6 +180,18 @@ func (w *worker) runContainer() {
 			w.syncVolumes()
 		}
 	}
+}
+
+// runHook returns when the hook has ended. As in a kubelet, its command gets the variables, but they are not expanded.
+func (w *worker) runHook(ctx context.Context, hook *probe) error {
+	if hook.Exec.Command == nil {
+		return w.get(ctx, hook)
+	}
+	out, err := exec.CommandContext(ctx, "sh", append([]string{w.dir() + "exec"}, hook.Exec.Command...)...).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	return nil
 }
 
 // probe runs p if it is due.
