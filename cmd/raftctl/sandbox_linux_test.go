@@ -14,15 +14,15 @@ import (
 	"github.com/raft/raft/replica/admin"
 )
 
-// killChildrenAtChown filters the system calls of this thread, as SystemCallFilter=~@privileged of systemd does.
-func killChildrenAtChown(t *testing.T) {
-	const noNewPrivileges, modeFilter, allow, kill = 38, 2, 0x7fff0000, 0x80000000
+// filterCalls gives two system calls of this thread, and of its child processes, another outcome.
+func filterCalls(t *testing.T, a, b, outcome uint32) {
+	const noNewPrivileges, modeFilter, allow = 38, 2, 0x7fff0000
 	filter := []syscall.SockFilter{
 		{Code: syscall.BPF_LD | syscall.BPF_W | syscall.BPF_ABS},
-		{Code: syscall.BPF_JMP | syscall.BPF_JEQ, K: syscall.SYS_FCHOWN, Jt: 2},
-		{Code: syscall.BPF_JMP | syscall.BPF_JEQ, K: syscall.SYS_FCHOWNAT, Jt: 1},
+		{Code: syscall.BPF_JMP | syscall.BPF_JEQ, K: a, Jt: 2},
+		{Code: syscall.BPF_JMP | syscall.BPF_JEQ, K: b, Jt: 1},
 		{Code: syscall.BPF_RET, K: allow},
-		{Code: syscall.BPF_RET, K: kill},
+		{Code: syscall.BPF_RET, K: outcome},
 	}
 	program := syscall.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
 	runtime.LockOSThread() // the thread ends with the test
@@ -32,15 +32,24 @@ func killChildrenAtChown(t *testing.T) {
 	}
 }
 
-func TestOwnFilesNeedNoChown(t *testing.T) {
-	program := must(os.Executable())
-	t.Chdir(t.TempDir())
-	url := memberIn(t, 1, admin.StateUp, someBackup(t))
-	killChildrenAtChown(t)
-	for _, line := range []string{"certs issue a.example", "certs renew", "backup latest", "backup --force latest", "backup --keep 1 hourly"} {
-		cmd := exec.Command(program, strings.Fields(line)...)
-		cmd.Env = append(os.Environ(), asProgram+"=1", "RAFTCTL_URL="+url)
-		out, err := cmd.CombinedOutput()
-		assert.NoError(t, err, "raftctl %s\n%s", line, out)
+func TestOwnFilesNeedNoChownOrChmod(t *testing.T) {
+	const kill, refuse = 0x80000000, 0x50000
+	for name, filter := range map[string][3]uint32{
+		"systemd's SystemCallFilter=~@privileged":  {syscall.SYS_FCHOWN, syscall.SYS_FCHOWNAT, kill},
+		"a share that is mounted for another user": {syscall.SYS_FCHMOD, syscall.SYS_FCHMODAT, refuse | uint32(syscall.EPERM)},
+		"a file system without modes":              {syscall.SYS_FCHMOD, syscall.SYS_FCHMODAT, refuse | uint32(syscall.ENOTSUP)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			program := must(os.Executable())
+			t.Chdir(t.TempDir())
+			url := memberIn(t, 1, admin.StateUp, someBackup(t))
+			filterCalls(t, filter[0], filter[1], filter[2])
+			for _, line := range []string{"certs issue a.example", "certs renew", "backup latest", "backup --force latest", "backup --keep 1 hourly"} {
+				cmd := exec.Command(program, strings.Fields(line)...)
+				cmd.Env = append(os.Environ(), asProgram+"=1", "RAFTCTL_URL="+url)
+				out, err := cmd.CombinedOutput()
+				assert.NoError(t, err, "raftctl %s\n%s", line, out)
+			}
+		})
 	}
 }
