@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -22,7 +23,7 @@ func write(path string, data []byte, mode os.FileMode) error {
 		f := w.(*os.File)
 		if old, err := os.Stat(path); err != nil {
 			giveTo(f, userOf(dir))
-		} else if err := keepAccess(f, mode, old); err != nil {
+		} else if err := keepAccess(f, mode, path, old); err != nil {
 			return err
 		}
 		_, err := f.Write(data)
@@ -30,18 +31,25 @@ func write(path string, data []byte, mode os.FileMode) error {
 	})
 }
 
-// keepAccess gives f the owner and the group of old. A key that was shared with that group alone stays so, but one
-// that all could read becomes private.
-func keepAccess(f *os.File, mode os.FileMode, old fs.FileInfo) error {
+// keepAccess gives f the owner and the group of the old file at path. A key that was shared with that group, or through
+// an ACL, stays so. But one that all could read becomes private.
+func keepAccess(f *os.File, mode os.FileMode, path string, old fs.FileInfo) error {
 	const byGroup, byOthers = 0o040, 0o004
 	made, err := f.Stat()
 	if err != nil {
 		return err
 	}
 	uid, gid := ownerOf(old)
-	if _, own := ownerOf(made); (own == gid || f.Chown(-1, gid) == nil) && old.Mode()&(byGroup|byOthers) == byGroup {
-		if err := f.Chmod(mode | byGroup); err != nil {
-			return err
+	_, own := ownerOf(made)
+	sameGroup := own == gid || f.Chown(-1, gid) == nil
+	if mode&byOthers == 0 && old.Mode()&(byGroup|byOthers) == byGroup {
+		// With an ACL, that bit belongs to its mask, and does not say whether the group may read.
+		hasACL, err := copyACL(f, path, sameGroup)
+		if err == nil && !hasACL && sameGroup && made.Mode()&byGroup == 0 {
+			err = f.Chmod(mode | byGroup)
+		}
+		if err != nil {
+			return fmt.Errorf("%s was not replaced, because the new file cannot get its permissions: %w", path, err)
 		}
 	}
 	giveTo(f, uid)
