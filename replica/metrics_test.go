@@ -187,3 +187,30 @@ func TestMetricsShowSpareLogFiles(t *testing.T) {
 		assert.Equal(t, fmt.Sprint(host.LogSpareSize), series(t, group.WritePrometheus)[name+`{member="1",group="1"}`])
 	})
 }
+
+func TestMetricsOfTwoClustersOnOnePage(t *testing.T) {
+	of := func(id, group uint64, cluster string) replica.Metrics {
+		return replica.Metrics{Group: group, Status: replica.Status{ID: id, Cluster: cluster}}
+	}
+	for _, tt := range []struct {
+		name string
+		a, b replica.Metrics
+		want []string
+	}{
+		{"one id", of(1, 0, "a"), of(1, 0, "b"), []string{`member="1",cluster_id="a"`, `member="1",cluster_id="b"`}},
+		{"two ids", of(1, 0, "a"), of(2, 0, "b"), []string{`member="1",cluster_id="a"`, `member="2",cluster_id="b"`}},
+		{"one has stopped", of(1, 0, "a"), of(1, 0, ""), []string{`member="1",cluster_id="a"`, `member="1"`}},
+		{"members of one cluster", of(1, 0, "a"), of(2, 0, "a"), []string{`member="1"`, `member="2"`}},
+		{"groups of one host", of(1, 1, "a"), of(1, 2, "b"), []string{`member="1",group="1"`, `member="1",group="2"`}},
+	} {
+		page := series(t, func(w io.Writer) error { return replica.WritePrometheus(w, tt.a, tt.b) })
+		for _, labels := range tt.want {
+			assert.Contains(t, page, "replica_term{"+labels+"}", tt.name)
+		}
+	}
+	page := series(t, func(w io.Writer) error {
+		assert.ErrorContains(t, replica.WritePrometheus(w, of(1, 0, ""), of(1, 0, "")), `two members have the labels {member="1"}`)
+		return nil
+	})
+	assert.Contains(t, page, `replica_term{member="1"}`)
+}

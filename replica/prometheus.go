@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -14,17 +15,42 @@ import (
 func (m Metrics) WritePrometheus(w io.Writer) error { return WritePrometheus(w, m) }
 
 // WritePrometheus writes the metrics of several members as one scrape response, in the Prometheus text format.
+//
+// If members with the same Group differ in Status.Cluster, as when a process is in two clusters, each series also has
+// that as its label cluster_id. The supplied alert rules then judge each cluster by itself. If two members still have
+// the same labels, only the first is written, and the error says so.
 func WritePrometheus(w io.Writer, members ...Metrics) error {
-	p := newPage()
+	p, written, several := newPage(), map[string]bool{}, ofSeveralClusters(members)
+	var duplicate error
 	for _, m := range members {
 		p.Labels = fmt.Sprintf(`member="%d"`, m.Status.ID)
 		if m.Group != 0 {
 			p.Labels += fmt.Sprintf(`,group="%d"`, m.Group)
 		}
+		if several && m.Status.Cluster != "" {
+			p.Labels += fmt.Sprintf(`,cluster_id=%q`, m.Status.Cluster)
+		}
+		if written[p.Labels] {
+			duplicate = fmt.Errorf("replica: the metrics of two members have the labels {%s}, so one is left out", p.Labels)
+			continue
+		}
+		written[p.Labels] = true
 		p.addCommon(&m, m.Status.Committed-min(m.Status.Committed, m.Status.Applied))
 		p.addStatus(&m.Status)
 	}
-	return p.Write(w)
+	return errors.Join(p.Write(w), duplicate)
+}
+
+// ofSeveralClusters counts a member that names no cluster as one of another, which must not hide its alerts.
+func ofSeveralClusters(members []Metrics) bool {
+	clusters := map[uint64]string{}
+	for _, m := range members {
+		if cluster, seen := clusters[m.Group]; seen && cluster != m.Status.Cluster {
+			return true
+		}
+		clusters[m.Group] = m.Status.Cluster
+	}
+	return false
 }
 
 // WritePrometheus writes the metrics in the Prometheus text format. They have the same names as the metrics of a

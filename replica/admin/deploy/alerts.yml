@@ -11,20 +11,20 @@ groups:
         labels: {severity: page}
         annotations: {summary: "Prometheus cannot scrape any member of {{ $labels.job }}"}
       - alert: ReplicaNoMajority
-        expr: max by (job, group) (replica_voters_up - replica_voters / 2) <= 0
+        expr: max by (job, cluster_id, group) (replica_voters_up - replica_voters / 2) <= 0
         for: 30s
         labels: {severity: page}
         annotations: {summary: "No member of {{ $labels.job }} can reach a majority, so commands cannot be committed: start the missing members"}
       - alert: ReplicaMajorityUnfit
         # A member that has ended or is cut off knows nothing of the others. Hosts have different groups, so each counts.
         expr: >-
-          max by (job, group) (replica_voters_spare and replica_voters_up > replica_voters / 2) < 0
+          max by (job, cluster_id, group) (replica_voters_spare and replica_voters_up > replica_voters / 2) < 0
           or min by (job) (replica_voters_spare and replica_groups_leaderless == 0) < 0
         for: 30s
         labels: {severity: page}
         annotations: {summary: "A majority of {{ $labels.job }} is running, but cannot store or apply commands: run raftctl status to see why"}
       - alert: ReplicaNoLeader
-        expr: max by (job, group) (replica_leader_known) == 0 and max by (job, group) (replica_voters_up - replica_voters / 2) > 0
+        expr: max by (job, cluster_id, group) (replica_leader_known) == 0 and max by (job, cluster_id, group) (replica_voters_up - replica_voters / 2) > 0
         for: 30s
         labels: {severity: page}
         annotations: {summary: "A majority of {{ $labels.job }} is running, but has not elected a leader, so commands cannot be committed"}
@@ -35,11 +35,11 @@ groups:
         annotations: {summary: "{{ $value }} groups on {{ $labels.instance }} have no leader, so commands sent to them on this host cannot complete"}
       - alert: ReplicaDiverged
         # Only a comparison with a replica.Digester finds this.
-        expr: max by (job, group) (replica_diverged) > 0
+        expr: max by (job, cluster_id, group) (replica_diverged) > 0
         labels: {severity: page}
         annotations: {summary: "The members of {{ $labels.job }} have different states or digests: run raftctl status before you replace a member"}
       - alert: ReplicaAllDiverged
-        expr: min by (job, group) (replica_diverged_self) > 0
+        expr: min by (job, cluster_id, group) (replica_diverged_self) > 0
         labels: {severity: page}
         annotations: {summary: "All running members of {{ $labels.job }} refuse reads and commands, because their states differ: run raftctl status"}
       - alert: ReplicaGroupsDiverged
@@ -47,7 +47,7 @@ groups:
         labels: {severity: page}
         annotations: {summary: "In at least {{ $value }} groups of {{ $labels.job }}, the members have different states"}
       - alert: ReplicaTwoClusters
-        expr: max by (job) (replica_split) > 0
+        expr: max by (job, cluster_id) (replica_split) > 0
         labels: {severity: page}
         annotations: {summary: "Split brain in {{ $labels.job }}: a member was recovered into a new cluster, but the old cluster is still running. Stop one of the two, and keep its data directories"}
       - alert: ReplicaFilesMissing
@@ -86,12 +86,12 @@ groups:
         labels: {severity: warn}
         annotations: {summary: "Prometheus cannot scrape {{ $labels.instance }}"}
       - alert: ReplicaPeerSilent
-        expr: count by (job, group, peer) (replica_peer_up == 0)
+        expr: count by (job, cluster_id, group, peer) (replica_peer_up == 0)
         for: 1m
         labels: {severity: warn}
         annotations: {summary: "{{ $value }} members of {{ $labels.job }} cannot reach member {{ $labels.peer }}: start it, or replace it"}
       - alert: ReplicaPeerUnfit
-        expr: count by (job, group, peer) (replica_peer_unfit == 1 and replica_peer_up == 1)
+        expr: count by (job, cluster_id, group, peer) (replica_peer_unfit == 1 and replica_peer_up == 1)
         for: 1m
         labels: {severity: warn}
         annotations: {summary: "Member {{ $labels.peer }} of {{ $labels.job }} is reachable, but too unhealthy to count towards a majority: run raftctl status to see why"}
@@ -101,12 +101,12 @@ groups:
         labels: {severity: warn}
         annotations: {summary: "{{ $labels.instance }} has trouble with its disk, its state machine, its snapshots or its network: run raftctl status to see the cause"}
       - alert: ReplicaTwoVoters
-        expr: max by (job, group) (replica_voters) == 2
+        expr: max by (job, cluster_id, group) (replica_voters) == 2
         for: 1h
         labels: {severity: warn}
         annotations: {summary: "{{ $labels.job }} has only two voters, so it cannot tolerate a failure: add a third voter"}
       - alert: ReplicaMemberWithoutLeader
-        expr: replica_leader_known == 0 and on (job, group) replica_leader == 1
+        expr: replica_leader_known == 0 and on (job, cluster_id, group) replica_leader == 1
         for: 2m
         labels: {severity: warn}
         annotations: {summary: "{{ $labels.instance }} sees no leader, although the cluster has one: the member is partitioned, or is waiting to be added"}
@@ -122,7 +122,7 @@ groups:
         labels: {severity: warn}
         annotations: {summary: "The members of {{ $labels.job }} have different snapshot bytes. Their states may still be equal: implement replica.Digester to compare them reliably"}
       - alert: ReplicaLeaderUnstable
-        expr: sum by (job, group) (increase(replica_elections_won_total[15m]) and replica_term) > 5
+        expr: sum by (job, cluster_id, group) (increase(replica_elections_won_total[15m]) and replica_term) > 5
         labels: {severity: warn}
         annotations: {summary: "The leader of {{ $labels.job }} changes often: check the network and the disks, or raise Config.Tick"}
       - alert: ReplicaPeerLags

@@ -43,6 +43,9 @@ var ofReplica = []incident{
 	{"", series{"up": vanishes(1), "log_full": vanishes(0), `up instance="b"`: stays(1)}}, // a pod gets a new address
 	{"", series{"up": turns(1, 0)}}, // the job of another program
 	{"NoMajority", series{"voters": stays(3), "voters_up": turns(2, 1), "voters_spare": turns(0, -1), "leader_known": turns(1, 0)}},
+	{"NoMajority", series{ // a process is in two clusters
+		`voters cluster_id="a"`: stays(3), `voters_up cluster_id="a"`: turns(2, 1), `voters cluster_id="b"`: stays(3), `voters_up cluster_id="b"`: stays(3),
+	}},
 	{"MajorityUnfit", series{"voters": stays(3), "voters_up": stays(3), "voters_spare": turns(0, -1)}},
 	{"MajorityUnfit", series{"groups_leaderless": stays(0), "voters_spare": turns(0, -1)}},
 	{"NoLeader", series{"voters": stays(3), "voters_up": stays(2), "leader_known": turns(1, 0)}},
