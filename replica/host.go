@@ -69,8 +69,8 @@ func newHost(cfg Config, many bool) (*Host, error) {
 }
 
 // Start starts a member of a group on h, from the data that the host has stored for it. The state machine must be
-// new. Start returns when the newest snapshot is restored. The log is applied afterwards. ctx limits only the time
-// until Start returns.
+// new. As with [Open], Start waits for the newest snapshot, and Apply may be called before it returns. ctx limits only
+// the time until Start returns.
 //
 // If a group fails, for example because its state machine panics, its member stops. The host's other groups keep
 // running. A member can be started again when Done is closed.

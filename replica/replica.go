@@ -39,8 +39,9 @@ type pending[R any] struct {
 // until the member stops. To begin with existing data, call [Member.Restore]: data that is already in the state
 // machine before Open is never replicated.
 //
-// Open returns when the newest snapshot is restored. The log is applied afterwards. ctx limits only
-// the time until Open returns. The error matches [ErrConfig] if the Config or the state machine
+// Open waits until the newest snapshot is restored, but not for the log. Another goroutine applies that, and may
+// begin before Open returns. So the state machine must be complete when you pass it, and must not use the result of
+// Open. ctx limits only the time until Open returns. The error matches [ErrConfig] if the Config or the state machine
 // cannot be used.
 func Open[M Machine[C, R], C, R any](ctx context.Context, cfg Config, machine M) (*Member[M, C, R], error) {
 	if _, err := host.NewTyped[M, C, R](machine); err != nil {
