@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/cmdline"
+	"github.com/raft/raft/internal/printable"
 	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/httpapi"
@@ -26,7 +27,7 @@ type streams struct {
 	out, err io.Writer
 }
 
-func (s streams) printf(format string, args ...any) { _, _ = fmt.Fprintf(s.out, format, args...) }
+func (s streams) printf(format string, args ...any) { printable.Fprintf(s.out, format, args...) }
 
 // errUsage marks errors in the command line.
 var errUsage = errors.New("see -h")
@@ -89,7 +90,7 @@ func (c command) run(ctx context.Context, name string, args []string, s streams)
 		err = usagef("%w", err)
 	}
 	if err != nil {
-		_, _ = fmt.Fprintf(s.err, "raftexample %s: %v\n%s", name, err, advice(err))
+		printable.Fprintf(s.err, "raftexample %s: %v\n%s", name, err, advice(err))
 		return exitStatus(err)
 	}
 	return 0
@@ -97,7 +98,7 @@ func (c command) run(ctx context.Context, name string, args []string, s streams)
 
 // advice returns a line that names the flags to use, if err shows that client and member disagree
 // about TLS. Otherwise it returns "".
-func advice(err error) string {
+func advice(err error) printable.Own {
 	text := err.Error()
 	_, unknown := errors.AsType[x509.UnknownAuthorityError](err)
 	switch {

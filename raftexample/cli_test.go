@@ -18,6 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/internal/must"
@@ -289,4 +290,30 @@ func TestBenchQuantiles(t *testing.T) {
 	require.Equal(t, time.Second, all.quantile(1))
 	require.Zero(t, l.take().quantile(0.5))
 	require.Equal(t, 1230*time.Microsecond, rounded(1234567))
+}
+
+func TestAnswersCannotControlTheTerminal(t *testing.T) {
+	const text = "a\x1b[2J\nok"
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/members") {
+			_ = json.NewEncoder(w).Encode(map[string][]api.Member{"members": {{ID: 1, URL: text}}})
+			return
+		}
+		w.Header().Set("ETag", `"1"`)
+		_, _ = io.WriteString(w, text)
+	}))
+	defer server.Close()
+	_, out, errs := ran(t, "members", "--endpoints", server.URL)
+	require.Contains(t, out, `a\x1b[2J\nok`, errs)
+
+	get := []string{"get", "--endpoints", server.URL, "key"}
+	_, out, errs = ran(t, get...)
+	require.Equal(t, text, out, "a pipe gets the exact value: %s", errs)
+	screen, err := os.Create(filepath.Join(t.TempDir(), "screen"))
+	require.NoError(t, err)
+	defer screen.Close()
+	require.Zero(t, run(t.Context(), get, terminal{screen}, io.Discard))
+	shown, err := os.ReadFile(screen.Name())
+	require.NoError(t, err)
+	require.Equal(t, `"a\x1b[2J\nok"`+"\n", string(shown))
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"text/tabwriter"
 
+	"github.com/raft/raft/internal/printable"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/raftnode"
@@ -69,7 +70,7 @@ func printMembers(ctx context.Context, c *client.Client, s streams) error {
 	w := tabwriter.NewWriter(s.out, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(w, "ID\tROLE\tURL")
 	for _, m := range members {
-		_, _ = fmt.Fprintf(w, "%d\t%s\t%s\n", m.ID, m.Role, m.URL)
+		printable.Fprintf(w, "%d\t%s\t%s\n", m.ID, m.Role, m.URL)
 	}
 	return w.Flush()
 }

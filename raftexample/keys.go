@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/raft/raft/internal/cmdline"
+	"github.com/raft/raft/internal/printable"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/httpapi"
@@ -112,7 +113,8 @@ func putCommand(set *flag.FlagSet) task {
 	})
 }
 
-const getUsage = `raftexample get KEY prints the key's raw value.
+const getUsage = `raftexample get KEY prints the key's raw value. On a terminal, it quotes a value
+that has line ends or other control characters.
 
   --stale            read the member's local state, which may be out of date
   --revision         print the revision instead of the value
@@ -133,6 +135,10 @@ func getCommand(set *flag.FlagSet) task {
 		}
 		if *revision {
 			s.printf("%d\n", value.Revision)
+			return nil
+		}
+		if text := string(value.Data); cmdline.IsTerminal(s.out) && printable.Line(text) != text {
+			s.printf("%q\n", text)
 			return nil
 		}
 		_, err = s.out.Write(value.Data)

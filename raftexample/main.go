@@ -40,6 +40,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/raft/raft/internal/logqueue"
+	"github.com/raft/raft/internal/printable"
 	"github.com/raft/raft/raftexample/member"
 	"github.com/raft/raft/raftexample/raftnode"
 	"github.com/raft/raft/raftexample/storage"
@@ -74,7 +75,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return help(nil, s)
 	}
 	if err != nil {
-		_, _ = fmt.Fprintf(stderr, "raftexample: %v: see raftexample help flags\n", err)
+		printable.Fprintf(stderr, "raftexample: %v: see raftexample help flags\n", err)
 		return statusMisused
 	}
 	return serve(ctx, opts, stdout, stderr)
@@ -99,7 +100,7 @@ func serve(ctx context.Context, opts options, stdout, stderr io.Writer) int {
 	if err == nil {
 		return 0
 	}
-	_, _ = fmt.Fprintf(log, "raftexample: %v\n", err)
+	printable.Fprintf(log, "raftexample: %v\n", err)
 	if exitStatus(err) == 2 || errors.Is(err, errPermanent) {
 		return statusMisused
 	}

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 	"sync"
 	"text/tabwriter"
 
+	"github.com/raft/raft/internal/printable"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/client"
 )
@@ -49,7 +49,7 @@ func statusCommand(set *flag.FlagSet) task {
 		all.Wait()
 		show := printStates
 		if *asJSON {
-			show = printJSON
+			show = func(states []endpointState, s streams) error { return printable.WriteJSON(s.out, states, "  ") }
 		}
 		if err := show(states, s); err != nil {
 			return err
@@ -62,12 +62,6 @@ func statusCommand(set *flag.FlagSet) task {
 	})
 }
 
-func printJSON(states []endpointState, s streams) error {
-	e := json.NewEncoder(s.out)
-	e.SetIndent("", "  ")
-	return e.Encode(states)
-}
-
 func printStates(states []endpointState, s streams) error {
 	w := tabwriter.NewWriter(s.out, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(w, "ENDPOINT\tID\tROLE\tTERM\tLEADER\tAPPLIED\tCOMMIT\tFIRST\tLAST\tVERSION")
@@ -77,11 +71,11 @@ func printStates(states []endpointState, s streams) error {
 		st := state.Status
 		if st == nil {
 			errs = append(errs, state.err)
-			_, _ = fmt.Fprintf(w, "%s%s\n", state.Endpoint, strings.Repeat("\t-", 9))
+			printable.Fprintf(w, "%s%s\n", state.Endpoint, printable.Own(strings.Repeat("\t-", 9)))
 			continue
 		}
 		answers = append(answers, st)
-		_, _ = fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%s\n", state.Endpoint,
+		printable.Fprintf(w, "%s\t%d\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%s\n", state.Endpoint,
 			st.ID, roleOf(st), st.Term, st.Leader, st.Applied, st.Commit, st.FirstIndex, st.LastIndex, cmp.Or(st.Version, "-"))
 	}
 	if err := w.Flush(); err != nil {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/raft/raft/internal/printable"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -72,7 +73,7 @@ func (l *Log) list() (numbers []uint32, first uint32, err error) {
 
 func (d *dump) print(format string, args ...any) {
 	if d.err == nil {
-		_, d.err = fmt.Fprintf(d.w, format+"\n", args...)
+		_, d.err = fmt.Fprintln(d.w, printable.Line(fmt.Sprintf(format, args...)))
 	}
 }
 

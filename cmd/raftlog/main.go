@@ -14,6 +14,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/raft/raft/internal/printable"
 	"github.com/raft/raft/raftlog"
 )
 
@@ -40,7 +41,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	w := bufio.NewWriter(stdout)
 	err := raftlog.Dump(w, args[1], raftlog.Options{})
 	if err := errors.Join(err, w.Flush()); err != nil {
-		fmt.Fprintln(stderr, err)
+		printable.Fprintf(stderr, "%v\n", err)
 		if errors.Is(err, raftlog.ErrDamaged) {
 			fmt.Fprint(stderr, damageAdvice)
 		}

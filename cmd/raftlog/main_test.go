@@ -17,6 +17,7 @@ func TestCommands(t *testing.T) {
 	}{
 		{"a sound log", []string{"dump", filepath.Join("..", "..", "raftlog", "testdata", "v1")}, 0, "group 1: compact up to 1 of term 1\n", ""},
 		{"no log", []string{"dump", "."}, 1, "", "not the directory of a log"},
+		{"control characters", []string{"dump", "a\x1b[2J"}, 1, "", `a\x1b[2J`},
 		{"no directory", []string{"dump"}, 2, "", "usage: raftlog dump DIR"},
 		{"another command", []string{"show", "."}, 2, "", "usage: raftlog dump DIR"},
 		{"help", []string{"-h"}, 0, "usage: raftlog dump DIR", ""},

@@ -14,6 +14,7 @@ import (
 
 	"github.com/raft/raft/internal/advice"
 	"github.com/raft/raft/internal/cmdline"
+	"github.com/raft/raft/internal/printable"
 	"github.com/raft/raft/rafttest"
 )
 
@@ -168,7 +169,7 @@ func exploreCommand(ctx context.Context, args []string, std streams) (int, error
 		}
 		reports = append(reports, r)
 		if !f.json {
-			std.sayf("%s", r.text())
+			r.print(std)
 		}
 		if r.Violation != nil {
 			status = exitViolation
@@ -176,7 +177,7 @@ func exploreCommand(ctx context.Context, args []string, std streams) (int, error
 		}
 	}
 	if f.json {
-		return status, writeJSON(std.out, reports)
+		return status, printable.WriteJSON(std.out, reports, "  ")
 	}
 	return status, nil
 }
@@ -233,17 +234,15 @@ func (f *exploreFlags) explore(ctx context.Context, m rafttest.Model, std stream
 	return res, err
 }
 
-func (r *exploreReport) text() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%s: %s\n  %s states, %s moves, depth %d, in %.1f s, %s states/min\n  bounds %s\n", r.Model, r.verdict(),
+func (r *exploreReport) print(std streams) {
+	std.sayf("%s: %s\n  %s states, %s moves, depth %d, in %.1f s, %s states/min\n  bounds %s\n", r.Model, r.verdict(),
 		count(r.States), count(r.Moves), r.Depth, r.Seconds, count(r.StatesPerMinute), r.Bounds)
 	if r.Violation != nil {
-		fmt.Fprintf(&b, "  BROKEN after %s: %s\n  %s\n", advice.PlainCount(r.Actions, "action"), r.Violation.Rule, r.Violation.Detail)
+		std.sayf("  BROKEN after %s: %s\n  %s\n", advice.PlainCount(r.Actions, "action"), r.Violation.Rule, printable.Indented(r.Violation.Detail))
 	}
 	for _, path := range r.Files {
-		fmt.Fprintf(&b, "  %s\n", path)
+		std.sayf("  %s\n", path)
 	}
-	return b.String()
 }
 
 func (r *exploreReport) verdict() string {

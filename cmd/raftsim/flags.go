@@ -11,13 +11,14 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/cmdline"
+	"github.com/raft/raft/internal/printable"
 	"github.com/raft/raft/rafttest"
 )
 
 func newFlags(name, text string, std streams) *flag.FlagSet {
 	set := flag.NewFlagSet(name, flag.ContinueOnError)
 	set.SetOutput(io.Discard)
-	set.Usage = func() { std.sayf("%s", text) }
+	set.Usage = func() { std.sayf("%s", printable.Own(text)) }
 	return set
 }
 

@@ -8,11 +8,12 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"io"
 	"os"
 	"os/signal"
 	"syscall"
+
+	"github.com/raft/raft/internal/printable"
 )
 
 const (
@@ -21,7 +22,7 @@ const (
 	exitUsage     = 2
 )
 
-const usage = `raftsim simulates clusters of raft members with faults, checks after every event
+const usage printable.Own = `raftsim simulates clusters of raft members with faults, checks after every event
 that Raft's guarantees hold, and shows what went wrong.
 
   raftsim run        simulate seeds, on all cores
@@ -106,6 +107,6 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 }
 
 // sayf prints a result to the standard output. It ignores write errors.
-func (s streams) sayf(format string, args ...any) { _, _ = fmt.Fprintf(s.out, format, args...) }
+func (s streams) sayf(format string, args ...any) { printable.Fprintf(s.out, format, args...) }
 
-func (s streams) complainf(format string, args ...any) { _, _ = fmt.Fprintf(s.err, format, args...) }
+func (s streams) complainf(format string, args ...any) { printable.Fprintf(s.err, format, args...) }

@@ -87,7 +87,7 @@ func TestUsageErrors(t *testing.T) {
 	}
 	status, _, stderr := program(t)
 	assert.Equal(t, exitUsage, status)
-	assert.Equal(t, usage, stderr)
+	assert.Equal(t, string(usage), stderr)
 }
 
 func TestHelpFitsOnAScreen(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/cmdline"
+	"github.com/raft/raft/internal/printable"
 	"github.com/raft/raft/internal/testing/mutants"
 )
 
@@ -235,7 +236,7 @@ func (f *mutantFlags) write(table interface{ writeMarkdown(io.Writer) error }, s
 		}
 	}
 	if f.json {
-		return writeJSON(std.out, table)
+		return printable.WriteJSON(std.out, table, "  ")
 	}
 	return table.writeMarkdown(std.out)
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bufio"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/advice"
+	"github.com/raft/raft/internal/printable"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/rafttest/trace"
 )
@@ -98,12 +98,6 @@ func (b *batch) complete(r *runReport, seconds float64) {
 	}
 }
 
-func writeJSON(w io.Writer, v any) error {
-	e := json.NewEncoder(w)
-	e.SetIndent("", "  ")
-	return e.Encode(v)
-}
-
 // writeText ends with the verdict, so that it stays on the screen.
 func (r *runReport) writeText(w io.Writer) error {
 	out := bufio.NewWriter(w)
@@ -124,32 +118,29 @@ func (r *runReport) writeText(w io.Writer) error {
 	return out.Flush()
 }
 
-// describe formats the broken rule and, for a run that hangs, its stack.
-func (f *failure) describe() string {
-	text := fmt.Sprintf("BROKEN in seed %d: %s\n  %s\n", f.Seed, f.Rule, strings.ReplaceAll(f.Detail, "\n", "\n  "))
+// print shows the broken rule and, for a run that hangs, its stack.
+func (f *failure) print(std streams) {
+	std.sayf("BROKEN in seed %d: %s\n  %s\n", f.Seed, f.Rule, printable.Indented(f.Detail))
 	for _, call := range f.Stack {
-		text += "    " + call + "\n"
+		std.sayf("    %s\n", call)
 	}
-	return text
 }
 
-func (f *failure) describeFiles(flags string, machine bool) string {
-	var b strings.Builder
+func (f *failure) printFiles(std streams, flags string, machine bool) {
 	if f.Shrunk > 0 {
-		fmt.Fprintf(&b, "  %s, shrunk to %d:\n", advice.PlainCount(f.Actions, "action"), f.Shrunk)
+		std.sayf("  %s, shrunk to %d:\n", advice.PlainCount(f.Actions, "action"), f.Shrunk)
 	}
 	for _, path := range f.Files {
-		fmt.Fprintf(&b, "  %s\n", path)
+		std.sayf("  %s\n", path)
 	}
 	if machine {
 		flags += " -machine"
 	}
 	if len(f.Files) == 0 || machine { // only runs of the core can be viewed
-		fmt.Fprintf(&b, "  the same again: raftsim run -seed %d%s\n\n", f.Seed, flags)
-		return b.String()
+		std.sayf("  the same again: raftsim run -seed %d%s\n\n", f.Seed, flags)
+		return
 	}
-	fmt.Fprintf(&b, "  the whole run: raftsim view %d%s\n\n", f.Seed, flags)
-	return b.String()
+	std.sayf("  the whole run: raftsim view %d%s\n\n", f.Seed, flags)
 }
 
 func (r *runReport) verdict() string {

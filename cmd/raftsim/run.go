@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/cmdline"
+	"github.com/raft/raft/internal/printable"
 	"github.com/raft/raft/rafttest"
 )
 
@@ -118,7 +119,7 @@ func (f *runFlags) command(ctx context.Context, std streams) (int, error) {
 	for i := range report.Failures {
 		broken := &report.Failures[i]
 		if !f.json {
-			std.sayf("%s", broken.describe()) // print this first, because f.show takes long
+			broken.print(std) // print this first, because f.show takes long
 		}
 		// f.show simulates the failing run again. Skip that if any run hangs, because the hanging
 		// run still uses CPU and memory.
@@ -128,11 +129,11 @@ func (f *runFlags) command(ctx context.Context, std streams) (int, error) {
 			}
 		}
 		if !f.json {
-			std.sayf("%s", broken.describeFiles(report.flags, f.machine))
+			broken.printFiles(std, report.flags, f.machine)
 		}
 	}
 	if f.json {
-		err = writeJSON(std.out, report)
+		err = printable.WriteJSON(std.out, report, "  ")
 	} else {
 		err = report.writeText(std.out)
 	}

@@ -136,3 +136,17 @@ func TestViewOutputFile(t *testing.T) {
 	assert.Equal(t, page, again)
 	assert.True(t, strings.HasPrefix(string(page), "<!DOCTYPE html>"))
 }
+
+func TestTraceCannotControlTheTerminal(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const text = `"a\u001b[2J\u202e\nno rule was broken"`
+	file := strings.ReplaceAll(`{"title": X, "info": [{"name": X, "value": X}], "members": [1],
+		"events": [{"kind": "phase", "text": X}], "violation": {"rule": X, "detail": X}}`, "X", text)
+	require.NoError(t, os.WriteFile("trace.json", []byte(file), 0o600))
+	for _, args := range []string{"replay trace.json", "replay -json trace.json", "view trace.json"} {
+		status, stdout, stderr := program(t, strings.Fields(args)...)
+		require.Equal(t, exitViolation, status, stderr)
+		require.Contains(t, stdout, "[2J")
+		require.NotRegexp(t, "[\x1b\u202e]|\nno rule", stdout, args)
+	}
+}

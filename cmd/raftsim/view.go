@@ -3,9 +3,9 @@ package main
 import (
 	"cmp"
 	"context"
-	"strings"
 	"time"
 
+	"github.com/raft/raft/internal/printable"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/rafttest/trace"
 )
@@ -67,7 +67,7 @@ func viewCommand(_ context.Context, args []string, std streams) (int, error) {
 		return 0, err
 	}
 	if v := t.Violation; v != nil {
-		std.sayf("BROKEN: %s\n  %s\n", v.Rule, strings.ReplaceAll(v.Detail, "\n", "\n  "))
+		std.sayf("BROKEN: %s\n  %s\n", v.Rule, printable.Indented(v.Detail))
 	}
 	std.sayf("open %s in a browser\n", out)
 	return status(t), nil

@@ -5,20 +5,22 @@ import (
 	"runtime"
 	"runtime/debug"
 	"strings"
+
+	"github.com/raft/raft/internal/printable"
 )
 
 // help prints the help for a command, or for all if it is nil.
 func (p *Program[S]) help(c *Command[S]) {
 	if c == nil {
-		p.Printf("%s\n", p.Intro)
+		p.Printf("%s\n", printable.Own(p.Intro))
 		p.listCommands("")
-		p.Printf("%s", p.Outro)
+		p.Printf("%s", printable.Own(p.Outro))
 		return
 	}
 	p.Printf("%s\n", strings.TrimSpace("Usage: "+p.Name+" "+c.Name+" "+c.Args))
 	for _, text := range []string{c.Summary, c.Details} {
 		if text != "" {
-			p.Printf("\n%s%s.\n", strings.ToUpper(text[:1]), strings.TrimSuffix(text[1:], "."))
+			p.Printf("\n%s%s.\n", strings.ToUpper(text[:1]), printable.Own(strings.TrimSuffix(text[1:], ".")))
 		}
 	}
 	p.listCommands(c.Name + " ")
@@ -29,15 +31,15 @@ func (p *Program[S]) help(c *Command[S]) {
 		if f.DefValue != "" && f.DefValue != "false" {
 			usage += " (" + f.DefValue + ")"
 		}
-		p.Printf("  %-18s %s\n", "--"+name+" "+value, usage)
+		p.Printf("  %-18s %s\n", "--"+name+" "+value, printable.Own(usage))
 	}
 	for name := range strings.FieldsSeq(c.Flags) {
-		p.Printf("%s", p.Notes[name])
+		p.Printf("%s", printable.Own(p.Notes[name]))
 	}
 }
 
 func (p *Program[S]) listCommands(prefix string) {
-	gap := "\n"
+	gap := printable.Own("\n")
 	for _, c := range p.Commands {
 		if strings.HasPrefix(c.Name, prefix) && c.Summary != "" {
 			p.Printf("%s  %-34s %s\n", gap, c.Name+" "+c.Args, c.Summary)

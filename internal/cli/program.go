@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -51,17 +50,17 @@ func (p *Program[S]) Run(ctx context.Context, s S, args []string) int {
 	if err == nil {
 		return 0
 	}
-	status, text := StatusOf(err), err.Error()
+	if err.Error() != "" {
+		p.Notef("%s: %v\n", p.Name, err)
+	}
+	status := StatusOf(err)
 	switch {
 	case status == ExitUsage && c != nil:
-		text += fmt.Sprintf("\nSee \"%s help %s\".", p.Name, c.Name)
+		p.Notef("See \"%s help %s\".\n", p.Name, c.Name)
 	case status == ExitUsage:
-		text += fmt.Sprintf("\nSee \"%s help\".", p.Name)
+		p.Notef("See \"%s help\".\n", p.Name)
 	case status == ExitUnknown:
-		text += "\nThe request may have had an effect, or may still have one: " + p.Unknown
-	}
-	if text != "" {
-		p.Notef("%s: %s\n", p.Name, text)
+		p.Notef("The request may have had an effect, or may still have one: %s\n", p.Unknown)
 	}
 	return status
 }

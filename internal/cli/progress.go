@@ -8,6 +8,7 @@ import (
 
 	"github.com/raft/raft/internal/cmdline"
 	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/printable"
 )
 
 // Progress counts the bytes that are written to it, and reports them on the standard error: in place on a
@@ -30,7 +31,7 @@ func (c *Console) StartProgress(describe func(bytes int64) string) *Progress {
 	p.running.Go(func() {
 		width := 0
 		notify.Every(p.stop, every, func() {
-			line := fmt.Sprintf("%s (%v)", describe(p.bytes.Load()), time.Since(began).Round(time.Second))
+			line := printable.Sprintf("%s (%v)", describe(p.bytes.Load()), time.Since(began).Round(time.Second))
 			if terminal {
 				width = max(width, len(line))
 				fmt.Fprintf(c.Err, "\r%-*s", width, line)

@@ -7,6 +7,8 @@ import (
 	"html"
 	"io"
 	"strings"
+
+	"github.com/raft/raft/internal/printable"
 )
 
 //go:embed page
@@ -31,7 +33,7 @@ func WriteHTML(w io.Writer, t *Trace) error {
 	if err != nil {
 		return err
 	}
-	title := cmp.Or(html.EscapeString(oneLine(t.Title)), "A run of a cluster")
+	title := cmp.Or(html.EscapeString(printable.Line(t.Title)), "A run of a cluster")
 	var script strings.Builder
 	for _, name := range pageScripts {
 		script.WriteString(pagePart(name))

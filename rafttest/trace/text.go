@@ -7,8 +7,9 @@ import (
 	"io"
 	"strconv"
 	"strings"
-	"unicode"
 	"unicode/utf8"
+
+	"github.com/raft/raft/internal/printable"
 )
 
 const (
@@ -43,10 +44,10 @@ type textWriter struct {
 	trace *Trace
 }
 
-func (w *textWriter) printf(format string, args ...any) { fmt.Fprintf(w, format, args...) }
+func (w *textWriter) printf(format string, args ...any) { printable.Fprintf(w, format, args...) }
 
 func (w *textWriter) header() {
-	w.printf("%s\n", oneLine(w.trace.Title))
+	w.printf("%s\n", w.trace.Title)
 	fields := append([]Field{
 		{Name: "members", Value: join(w.trace.Members, formatID)},
 		{Name: "messages", Value: w.fates()},
@@ -56,7 +57,7 @@ func (w *textWriter) header() {
 		width = max(width, utf8.RuneCountInString(f.Name))
 	}
 	for _, f := range fields {
-		w.printf("  %-*s  %s\n", width, f.Name, oneLine(f.Value))
+		w.printf("  %-*s  %s\n", width, f.Name, f.Value)
 	}
 	w.printf("\n")
 }
@@ -122,7 +123,7 @@ func (w *textWriter) columns(place int, e Event, before *State) []string {
 		m := w.trace.Messages[number-1]
 		return fmt.Sprintf("m%d %s->%d", number, m.Type, m.To)
 	})
-	return []string{strconv.Itoa(place), time, member, string(e.Kind), w.what(e), state, sends}
+	return []string{strconv.Itoa(place), time, member, string(e.Kind), printable.Line(w.what(e)), printable.Line(state), sends}
 }
 
 func (w *textWriter) what(e Event) string {
@@ -131,7 +132,7 @@ func (w *textWriter) what(e Event) string {
 		parts = append(parts, w.message(e.Message))
 	}
 	if e.Text != "" {
-		parts = append(parts, oneLine(e.Text))
+		parts = append(parts, e.Text)
 	}
 	return strings.Join(parts, "; ")
 }
@@ -143,7 +144,7 @@ func (w *textWriter) message(number int) string {
 		text += fmt.Sprintf(" (copy of m%d)", m.CopyOf)
 	}
 	if m.Text != "" {
-		text += " " + oneLine(m.Text)
+		text += " " + m.Text
 	}
 	return text
 }
@@ -154,10 +155,8 @@ func (w *textWriter) violation() {
 		w.printf("\nno rule was broken\n")
 		return
 	}
-	w.printf("\nBROKEN at event %d: %s\n", v.Event, oneLine(v.Rule))
-	for line := range strings.SplitSeq(v.Detail, "\n") {
-		w.printf("  %s\n", oneLine(line))
-	}
+	w.printf("\nBROKEN at event %d: %s\n", v.Event, v.Rule)
+	w.printf("  %s\n", printable.Indented(v.Detail))
 	if len(v.Members) > 0 {
 		w.printf("  members: %s\n", join(v.Members, formatID))
 	}
@@ -201,7 +200,7 @@ func describeChange(before, after *State) string {
 	add(before.Durable != after.Durable, "durable:%d", after.Durable)
 	add(before.Commit != after.Commit, "commit:%d", after.Commit)
 	add(before.Applied != after.Applied, "applied:%d", after.Applied)
-	add(before.Config != after.Config && after.Config != "", "%s", oneLine(after.Config))
+	add(before.Config != after.Config && after.Config != "", "%s", after.Config)
 	return strings.Join(parts, " ")
 }
 
@@ -213,33 +212,13 @@ func describeEntries(s *State) string {
 			parts = append(parts, fmt.Sprintf("… %d more", len(s.Log)-i))
 			break
 		}
-		text := cmp.Or(oneLine(e.Text), "empty")
+		text := cmp.Or(e.Text, "empty")
 		parts = append(parts, fmt.Sprintf("%d/%d %s", e.Term, s.LogFrom+uint64(i), text))
 	}
 	return strings.Join(parts, ", ")
 }
 
 func formatID(id uint64) string { return strconv.FormatUint(id, 10) }
-
-// oneLine escapes line breaks and other control characters, so that each event has one line.
-func oneLine(text string) string {
-	if strings.IndexFunc(text, isControl) < 0 {
-		return text
-	}
-	var b strings.Builder
-	for _, r := range text {
-		if isControl(r) {
-			b.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
-		} else {
-			b.WriteRune(r)
-		}
-	}
-	return b.String()
-}
-
-func isControl(r rune) bool {
-	return unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp)
-}
 
 // join formats the items, and separates them by commas.
 func join[T any](items []T, format func(T) string) string {

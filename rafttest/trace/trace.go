@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raft/raft/internal/printable"
 	"github.com/raft/raft/internal/textfile"
 )
 
@@ -294,7 +295,7 @@ func WriteJSON(w io.Writer, t *Trace) error {
 	if err := t.Check(); err != nil {
 		return err
 	}
-	return json.NewEncoder(w).Encode(t)
+	return printable.WriteJSON(w, t, "")
 }
 
 // ReadJSON reads a trace in the format of WriteJSON, and checks it. The text may have up to 1 GiB, and may begin with

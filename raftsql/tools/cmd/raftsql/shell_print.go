@@ -3,18 +3,16 @@ package main
 import (
 	"bufio"
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"io"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/rivo/uniseg"
 
+	"github.com/raft/raft/internal/printable"
 	"github.com/raft/raft/raftsql/internal/shell"
 )
 
@@ -27,58 +25,56 @@ func (s *session) printResults(all []shell.Result) error {
 		}
 		switch {
 		case s.json:
-			writeJSON(w, r)
+			r.Plain = false
+			_ = printable.WriteJSON(w, r, "") // r has come from JSON
 		case s.csv:
 			altered += writeCSV(w, r)
 		case r.Plain:
-			for _, v := range slices.Concat(r.Rows...) {
-				fmt.Fprintln(w, escape(v.String()))
-			}
+			altered += writePlain(w, r)
 		default:
 			writeTable(w, r)
 		}
 	}
 	err := w.Flush()
 	if altered > 0 {
-		s.Notef("CSV values that were altered so that a spreadsheet or terminal does not interpret them: %d. "+
+		s.Notef("Values that were altered so that a spreadsheet or terminal does not interpret them: %d. "+
 			"Use --json for exact values.\n", altered)
 	}
 	return err
 }
 
-// steers reports whether a character may move the cursor, or turn text around.
-func steers(r rune) bool {
-	return unicode.In(r, unicode.Cc, unicode.Bidi_Control, unicode.Zl, unicode.Zp)
+// writePlain writes names or statements. It indents their further lines, but escapes a line end in a quoted name or
+// value, where spaces would count. It returns how many texts have got escapes.
+func writePlain(w io.Writer, r shell.Result) (altered int) {
+	for _, v := range slices.Concat(r.Rows...) {
+		text := v.String()
+		safe := printable.Line(text)
+		if slices.Equal(r.Columns, []string{"sql"}) {
+			text = unifyLineEnds(text)
+			safe = printable.Except(quotedOrReturn.ReplaceAllStringFunc(text, escapeQuoted), "\n\t")
+		}
+		if safe != text {
+			altered++
+		}
+		fmt.Fprintln(w, printable.Indented(safe))
+	}
+	return altered
 }
 
-// escape spells out such characters and invalid bytes, except for tabs and line ends.
-func escape(text string) string {
-	var b strings.Builder
-	for text != "" {
-		r, size := utf8.DecodeRuneInString(text)
-		next := text[:size]
-		layout := r == '\t' || r == '\n' || strings.HasPrefix(text, "\r\n")
-		if steers(r) && !layout || !utf8.ValidString(next) {
-			next = strings.Trim(strconv.Quote(next), `"`)
-		}
-		b.WriteString(next)
-		text = text[size:]
+func escapeQuoted(match string) string {
+	if strings.HasPrefix(match, "/*") {
+		return match
 	}
-	return b.String()
+	return printable.Except(match, "\t")
 }
 
-// writeJSON writes one line. Rows are lists, because the names of columns may repeat.
-func writeJSON(w *bufio.Writer, r shell.Result) {
-	r.Plain = false
-	text, _ := json.Marshal(r) // it has come from JSON
-	for _, c := range string(text) {
-		if steers(c) {
-			fmt.Fprintf(w, `\u%04x`, c)
-		} else {
-			w.WriteRune(c)
-		}
+// escapeCSV keeps tabs and line ends, which the quotes of CSV protect.
+func escapeCSV(text string) string {
+	lines := strings.Split(text, "\r\n")
+	for i, line := range lines {
+		lines[i] = printable.Except(line, "\n\t")
 	}
-	fmt.Fprintln(w)
+	return strings.Join(lines, "\r\n")
 }
 
 // cellsOf returns the header and the rows.
@@ -105,7 +101,7 @@ func writeCSV(w io.Writer, r shell.Result) (altered int) {
 		case nil:
 			return ""
 		case string:
-			safe := formula.ReplaceAllString(escape(text), "$1$2'$3")
+			safe := formula.ReplaceAllString(escapeCSV(text), "$1$2'$3")
 			if safe != text {
 				altered++
 			}
@@ -131,7 +127,7 @@ func tableCell(v shell.Value) string {
 }
 
 func needsQuotes(text string) bool {
-	return misleading.MatchString(text) || strings.ContainsFunc(text, steers) || !utf8.ValidString(text)
+	return misleading.MatchString(text) || printable.Line(text) != text
 }
 
 // widestColumn keeps one long value from widening all rows. No value is cut.

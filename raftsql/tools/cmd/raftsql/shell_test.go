@@ -105,6 +105,17 @@ func TestShellValues(t *testing.T) {
 	u.sql(0, "", ".schema T\n.quit\nnonsense", "CREATE TABLE t (a UNIQUE, at DATETIME);\n")
 }
 
+func TestShellLetsNoNameBeginALine(t *testing.T) {
+	u := newShellUser(t)
+	const name = "\"a\nok\x1b\""
+	u.sql(0, "--write", "CREATE TABLE "+name+" (\nb DEFAULT 'c\nd' /* e\nf */\n); CREATE TABLE g (\nh\n)", "")
+	u.sql(0, "", ".tables a%", `a\nok\x1b`+"\nValues that were altered")
+	u.sql(0, "", ".schema a%", `CREATE TABLE "a\nok\x1b" (`+"\n  "+`b DEFAULT 'c\nd' /* e`+"\n  f */\n  );\nValues that were altered")
+	u.expect(0, "shell --json .schema", `'c\\nd'`)
+	u.sql(0, "", ".schema g\n.tables g", "CREATE TABLE g (\n  h\n  );\n\ng\n")
+	u.sql(cli.ExitFailed, "", "SELECT * FROM \"x\nok\"", "no such table: x\n  ok")
+}
+
 func TestShellOnlyReads(t *testing.T) {
 	u := newShellUser(t)
 	for _, write := range []string{
