@@ -96,7 +96,6 @@ func (c *Cluster) checkOneChange(m *Member, e *raftpb.Entry) {
 // checkSent checks a message before it is sent. For example, if the message promises a term, a vote
 // or entries, these must be on disk.
 func (c *Cluster) checkSent(m *Member, msg *raftpb.Message) {
-	d := m.Disk
 	switch msg.Type {
 	case raftpb.MsgProp:
 		c.Mark(marks.ProposalForwarded)
@@ -122,6 +121,12 @@ func (c *Cluster) checkSent(m *Member, msg *raftpb.Message) {
 	case raftpb.MsgPreVote:
 		return
 	}
+	c.checkSentInTerm(m, msg)
+}
+
+// checkSentInTerm checks a message that carries the present term of its sender.
+func (c *Cluster) checkSentInTerm(m *Member, msg *raftpb.Message) {
+	d := m.Disk
 	c.Mark(marks.PromisesAreDurableChecked)
 	if msg.Term > d.DurableTerm() {
 		c.brokenBy(PromisesAreDurable, m, msg, "sends %v in term %d before that term is durable: its disk has term %d",
