@@ -139,7 +139,10 @@ func addressOf(id uint64) string { return fmt.Sprintf("member-%d", id) }
 //	c.Start(2) // takes the place of the member that has lost its disk
 //
 // The members then choose their own random ids, which their Status shows. The methods of Network and
-// Cluster still take and return the numbers of the servers.
+// Cluster still take and return the numbers of the servers. A server that the leader does not list must be added:
+//
+//	c.Start(4, rafttest.Peers(4))
+//	err := c.Member(1).Add(ctx, 0, c.Address(4))
 func Peers(n int) func(*replica.Config) {
 	return func(cfg *replica.Config) {
 		cfg.Address = cmp.Or(cfg.Address, cfg.Members[cfg.ID])

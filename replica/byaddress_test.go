@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
 
@@ -200,6 +201,11 @@ func TestPeersReplaceANonVoterByANonVoter(t *testing.T) {
 			c := newPeers(t, 3)
 			former := c.id(3)
 			require.NoError(t, c.Member(1).Add(within(t, time.Minute), 0, c.Address(3), replica.NonVoter))
+			for _, server := range servers(2) { // so the new member joins by itself
+				require.NoError(t, c.Stop(server))
+				c.Start(server, rafttest.Peers(4))
+			}
+			c.Leader()
 			c.Start(4, lists("member-1", "member-2", "member-4"))
 			time.Sleep(delay)
 			for range 2 {
@@ -226,6 +232,11 @@ func TestPeersWithNonVoterJoinWithoutAVote(t *testing.T) {
 	runInBubble(t, "joining later", func(t *testing.T) {
 		c := newPeers(t, 2)
 		c.Start(3, lists("member-1", "member-2", "member-3"), nonVoter)
+		c.waits(3, "raftctl members add member-3 --non-voter")
+		err := c.Member(1).Add(within(t, time.Minute), 0, c.Address(3))
+		require.ErrorIs(t, err, replica.ErrNoEffect)
+		require.ErrorContains(t, err, "has Config.NonVoter")
+		require.NoError(t, c.Member(1).Add(within(t, time.Minute), 0, c.Address(3), replica.NonVoter))
 		c.hasRoles(want, 1, 2, 3)
 	})
 	runInBubble(t, "healing", func(t *testing.T) {

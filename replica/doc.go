@@ -27,8 +27,8 @@
 //     applied commands, for example to an index or a cache.
 //   - [Member.Leading] is for work that only the leader may do.
 //   - [Member.Bootstrap] starts a new cluster, once. Members on loopback addresses do not need it.
-//   - [Member.Add], [Member.Replace] and [Member.Remove] change the membership. With Config.Peers, members join
-//     automatically.
+//   - [Member.Add], [Member.Replace] and [Member.Remove] change the membership. With Config.Peers, a member
+//     that has lost its disk is replaced automatically.
 //   - [Member.Backup], [Member.Restore], [Recover] and [RecoverBefore] help after a disaster.
 //   - A [Host] runs many groups on one log: see [NewHost] and [Start].
 //

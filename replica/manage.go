@@ -69,9 +69,10 @@ func changeOptions(options []ChangeOption) host.ChangeOptions {
 }
 
 // Add adds a member. Its id must never have been used in this cluster, unless a [Host] is rejoining a group that it
-// has left. Start the new member before or after this call, with an empty directory and Config.Join. It first
-// receives the state. When its state machine has caught up, it becomes a voter, and Add returns. If a [Digester]
-// shows that its state differs, the error matches [ErrDiverged], and the member stays without a vote.
+// has left. Start the new member before or after this call, with an empty directory, and with Config.Join or with
+// Config.Peers that list the present members. It first receives the state. When its state machine has caught up, it
+// becomes a voter, and Add returns. If a [Digester] shows that its state differs, the error matches [ErrDiverged], and
+// the member stays without a vote.
 //
 // If id is 0, Add asks the host at address for its id, and waits for a response. The address must be spelled
 // exactly as in that host's Config. The error matches [ErrNoEffect] if that host keeps reporting a different
@@ -89,8 +90,8 @@ func (m *Member[M, C, R]) Add(ctx context.Context, id uint64, address string, op
 // voter.
 //
 // If the old member is a non-voter, the new one inherits that role, unless it is already a voter. With
-// Config.Peers, it inherits the role even then, and is demoted: such members join automatically, so the new one may
-// have become a voter just because it started before the call.
+// Config.Peers, it inherits the role even then, and is demoted: the leader may list the new one, which may
+// then have become a voter just because it started before the call.
 //
 // If id is 0, Replace asks the host at address for its id, as Add does. If the old member is still running at that
 // address, Replace waits until the new member responds there instead.

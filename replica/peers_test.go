@@ -104,6 +104,14 @@ func (c *peers) waits(server uint64, reasons ...string) {
 	}
 }
 
+// admit adds the members on these servers, through server 1.
+func (c *peers) admit(on ...uint64) {
+	c.t.Helper()
+	for _, server := range on {
+		require.NoError(c.t, c.Member(1).Add(within(c.t, time.Minute), 0, c.Address(server)))
+	}
+}
+
 func lists(addresses ...string) func(*replica.Config) {
 	return func(cfg *replica.Config) { cfg.Peers = addresses }
 }
@@ -280,26 +288,12 @@ func TestPeersKeepANonVoterWithoutAVote(t *testing.T) {
 	})
 }
 
-func TestPeersGrowByALongerList(t *testing.T) {
-	for _, founders := range []int{1, 3} {
-		runInBubble(t, "", func(t *testing.T) {
-			c := newPeers(t, founders)
-			for _, server := range servers(5)[founders:] {
-				c.Start(server, rafttest.Peers(5))
-			}
-			c.whole(servers(5)...)
-			c.Wipe(5)
-			c.Start(5, rafttest.Peers(5))
-			c.whole(servers(5)...)
-		})
-	}
-}
-
 func TestPeersLoneFounderNoticesThatItHasLostItsDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newPeers(t, 1)
 		c.Start(2, rafttest.Peers(3))
 		c.Start(3, rafttest.Peers(3))
+		c.admit(2, 3)
 		c.whole(1, 2, 3)
 		c.loseDisks(1)
 		require.ErrorIs(t, ended(t, c.Member(1)), replica.ErrIdentity)
@@ -356,6 +350,8 @@ func TestPeersAddAMemberThatIsInNoList(t *testing.T) {
 		for _, server := range servers(3) {
 			c.Start(server)
 		}
+		c.waits(4, "raftctl members add member-4")
+		c.admit(4)
 		c.whole(1, 2, 3, 4)
 	})
 }

@@ -93,7 +93,7 @@ var guideSteps = []struct{ begins, then string }{
 	{replaceBlock, `voters 3; visits 10.0.0.2 1 5; [ "$(raftctl members --json | cat - before | grep '"id"' | sort -u | wc -l)" = 4 ]
 		lose 10.0.0.3; cp "$MACHINES/10.0.0.2/pid" before; refused ` + quote(replaceBlock) + `; cmp before "$MACHINES/10.0.0.2/pid"
 		visits 10.0.0.2 0 5; hosts 10.0.0.1 10.0.0.2 10.0.0.4`},
-	{"old=", `voters 3; visits 10.0.0.4 1 6; cat "$MACHINES"/*/pid >before`},
+	{"old=", `voters 3; visits 10.0.0.4 1 6; cmp before "$MACHINES/10.0.0.2/pid"; cat "$MACHINES"/*/pid >before`},
 	{upgradeBlock, `voters 3; visits 10.0.0.1 1 7; cat "$MACHINES"/*/pid >pids; [ "$(sort -u before pids | wc -l)" = 6 ]`},
 	{"spread()", `cmp certs/members/tls.crt "$MACHINES/10.0.0.4/counters/tls/tls.crt"; cp certs/ca.crt former.crt`},
 	{"raftctl certs rotate", "raftctl status --ca former.crt --wait 1m"},
@@ -109,7 +109,12 @@ var guideSteps = []struct{ begins, then string }{
 		until raftctl members | grep "^10.0.0.4:$PORT .* follower  *up "; do sleep 0.1; done
 		visits 10.0.0.4 1 9; cp "$MACHINES/10.0.0.4/pid" before; boot 10.0.0.2; unit 10.0.0.2 stop`},
 	{rejoinBlock, `voters 3; cmp before "$MACHINES/10.0.0.4/pid"; hourly; cmp lost/* hourly/$(ls lost)
-		refused ` + quote(recoverBlock) + `; voters 3; visits 10.0.0.4 1 10; raftctl verify`},
+		refused ` + quote(recoverBlock) + `; voters 3; visits 10.0.0.4 1 10; raftctl verify
+		cat "$MACHINES"/10.0.0.[124]/pid >before; hosts 10.0.0.1 10.0.0.2 10.0.0.4 10.0.0.5`},
+	{"new=", `voters 4; visits 10.0.0.5 1 11; raftctl members --json | grep '"id"' | sort >ids
+		crash 10.0.0.5; mv "$MACHINES/10.0.0.5" "$MACHINES/10.0.0.6"; hosts 10.0.0.1 10.0.0.2 10.0.0.4 10.0.0.6`},
+	{"from=", `voters 4; visits 10.0.0.6 1 12; raftctl members --json | grep '"id"' | sort | cmp - ids
+		cat "$MACHINES"/10.0.0.[124]/pid | cmp - before`},
 }
 
 // guideBlocks returns the shell blocks of the pages for operators.

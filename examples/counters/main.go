@@ -73,7 +73,7 @@ func (c Counters) Restore(r io.Reader) error {
 
 func main() {
 	isDemo := flag.Bool("demo", false, "run three members with temporary data, and print what to try")
-	id := flag.Uint64("id", 1, "the `number` of this member: 1, 2 or 3, or a higher one for a member that joins later")
+	id := flag.Uint64("id", 1, "the `number` of this member: 1, 2 or 3, or a higher one for a member that you add with raftctl")
 	port := flag.Int("port", 7000, "base `port`: member n listens on port+n for other members, and on port+n+1000 for clients")
 	dir := flag.String("dir", "counters-data", "the `directory` for the data of all members")
 	snapshot := flag.Int64("snapshot", 0, "take a snapshot whenever the log has grown by this many `bytes` (default: 8 MiB)")

@@ -22,7 +22,7 @@ const (
 	SecondProcessAdvice = "If this is a maintenance command and your server is already running, " +
 		"do the work through that server. Or stop the server, " +
 		"run the command with the server's Dir and other settings, and start the server again. " +
-		"With different settings, the command may find no data, or join the cluster and leave a dead voter behind. " +
+		"With different settings, the command may find no data. " +
 		"Use a separate Dir and address only for an additional, permanent member"
 
 	sameMembersAdvice = "Give all initial members exactly the same Config.Members. To listen on a different address, " +

@@ -106,7 +106,7 @@ func (s *State) addApplicant() (proposed bool) {
 		there := membersAt(m.Addresses, r.address)
 		if i := slices.IndexFunc(there, m.isJoiner); i >= 0 || len(there) > 1 {
 			gone := there[max(i, 0)]
-			r.nonVoter = r.nonVoter || m.Voteless[gone]
+			r.nonVoter, r.heir = r.nonVoter || m.Voteless[gone], true
 			return s.remove(gone, r.id, "removing a member, because a new one has its address")
 		}
 		former := s.predecessor(there)
@@ -152,12 +152,13 @@ func (s *State) removeDisplaced() (proposed bool) {
 		"other members are running at all of those addresses")
 }
 
-// surplus returns a displaced member if members run at all Peers, and otherwise 0.
+// surplus returns a displaced member if members run at all Peers, and otherwise 0. The Peers may lack the addresses that
+// Add has named, so an address that a member has just left must be taken too.
 func (s *State) surplus() uint64 {
 	m, displaced := s.world.Members(), s.displaced()
 	isVacant := func(address string) bool { return !slices.ContainsFunc(membersAt(m.Addresses, address), s.runs) }
 	displaced = slices.DeleteFunc(displaced, m.Replaces)
-	if len(displaced) == 0 || slices.ContainsFunc(s.peers.list, isVacant) {
+	if len(displaced) == 0 || slices.ContainsFunc(s.peers.list, isVacant) || slices.ContainsFunc(s.peers.left, isVacant) {
 		return 0
 	}
 	return displaced[0]

@@ -1,6 +1,7 @@
 package belonging
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -60,10 +61,11 @@ func (w *testWorld) roster() string {
 	return strings.Join(all, " ")
 }
 
-// Members 1 to 4 have the Peers a:1 to a:4. Member 1 leads, and member 2 stays where it is.
+// Members 1 to 4 run at a:1 to a:4, which are the Peers unless a case names others. Member 1 leads, and member 2 stays where it is.
 func TestLeaderConverges(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
+		peers    string
 		nonVoter uint64
 		before   hosts // they run first, and no candidate catches up
 		then     hosts
@@ -73,7 +75,11 @@ func TestLeaderConverges(t *testing.T) {
 		{name: "a member is down", then: hosts{"a:3": 3}, want: "3@a:3 4@a:4"},
 		{name: "a move", then: hosts{"a:3": 3, "b:4": 4}, want: "3@a:3 4@b:4"},
 		{name: "a swap", then: hosts{"a:3": 4, "a:4": 3}, want: "3@a:4 4@a:3"},
-		{name: "growth", then: hosts{"a:3": 3, "a:4": 4, "a:5": 5}, want: "3@a:3 4@a:4 5@a:5"},
+		{name: "growth", peers: "a:1 a:2 a:3 a:4 a:5", then: hosts{"a:3": 3, "a:4": 4, "a:5": 5}, want: "3@a:3 4@a:4 5@a:5"},
+		{name: "a stranger", then: hosts{"a:3": 3, "a:4": 4, "a:5": 5}, want: "3@a:3 4@a:4"},
+		{name: "a stranger beside a displaced member", then: hosts{"a:3": 4, "a:5": 5}, want: "3@a:3 4@a:3"},
+		{name: "the lost disk of an added member", peers: "a:1 a:2 a:3", then: hosts{"a:3": 3, "a:4": 5}, want: "3@a:3 5@a:4"},
+		{name: "a slow swap with an added member", peers: "a:1 a:2 a:3", then: hosts{"a:3": 4}, want: "3@a:3 4@a:3"},
 		{name: "a lost disk", then: hosts{"a:3": 3, "a:4": 5}, want: "3@a:3 5@a:4"},
 		{name: "the lost disk of a non-voter", nonVoter: 4, then: hosts{"a:3": 3, "a:4": 5}, want: "3@a:3 5@a:4-"},
 		{name: "lost again while healing", before: hosts{"a:3": 3, "a:4": 5}, then: hosts{"a:3": 3, "a:4": 6}, want: "3@a:3 6@a:4"},
@@ -86,7 +92,7 @@ func TestLeaderConverges(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			w := newTestWorld(t)
-			w.restart(Entrance{Members: listOf(1), Peers: []string{"a:1", "a:2", "a:3", "a:4"}}, 1, 2, 3, 4)
+			w.restart(Entrance{Members: listOf(1), Peers: strings.Fields(cmp.Or(tt.peers, "a:1 a:2 a:3 a:4"))}, 1, 2, 3, 4)
 			if tt.nonVoter != 0 {
 				w.apply(Change(raftpb.ConfChangeAddLearnerNode, tt.nonVoter, ChangeDetails{}))
 			}
@@ -136,15 +142,19 @@ func TestLeaderWaitsWhileItHearsTwoMembersWithOneAddress(t *testing.T) {
 
 func TestLeaderLimitsOnlyNewRequestsOfStrangers(t *testing.T) {
 	w := worldIn(t, Member)
-	takes := func(id uint64) bool {
+	takes := func(id uint64, address string) bool {
 		request := w.frame(id, wire.FrameAddMe, w.Cluster())
-		request.Frame.Remote.Address = fmt.Sprint("b:", id)
+		request.Frame.Remote.Address = address
 		return strings.Contains(kinds(w.Handle(request)), "Wake")
 	}
-	for i := range uint64(mostRequests) {
-		assert.True(t, takes(100+i))
+	for i := range uint64(1000) {
+		assert.False(t, takes(1000+i, fmt.Sprint("b:", i)))
 	}
-	assert.False(t, takes(99), "one more stranger")
-	assert.True(t, takes(100), "a repetition")
-	assert.True(t, takes(2), "a member that has moved")
+	assert.Nil(t, w.survey, "unlisted hosts take no room")
+	for i := range uint64(mostRequests) {
+		assert.True(t, takes(100+i, "a:2"))
+	}
+	assert.False(t, takes(99, "a:2"), "one more stranger")
+	assert.True(t, takes(100, "a:2"), "a repetition")
+	assert.True(t, takes(2, "b:2"), "a member that has moved")
 }

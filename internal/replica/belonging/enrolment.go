@@ -255,6 +255,9 @@ func (a *enrolment) enter(w *answer) verdict {
 		v.admitted = &w.Lineage
 	} else if why := a.noMajority(w); why != "" {
 		v.why = "a cluster has begun to add this member, but " + why
+	} else if r := a.roster; r != nil && w.Members[a.self] != "" && w.Members[a.self] != r.own {
+		v.why = fmt.Sprintf("a cluster has begun to add this member at %s, but its Address is %s. If that lasts, run %s",
+			w.Members[a.self], r.own, moveCommand(a.self, r.own))
 	} else {
 		v.why = cmp.Or(a.unanswered(voters), fmt.Sprintf("the cluster's members have not connected to "+
 			"this member at %s yet", w.Members[a.self]))

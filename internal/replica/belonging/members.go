@@ -91,6 +91,8 @@ type ChangeDetails struct {
 	CaughtUp  uint64            `json:",omitempty"`
 	// Dirs registers the directory of a candidate. Only the first one for each id counts.
 	Dirs map[uint64]string `json:",omitempty"`
+	// Moved is the member whose address an operator has changed. The leader's own corrections leave it 0.
+	Moved uint64 `json:",omitempty"`
 	// Force: the leader accepts the change even if the cluster may lose its majority.
 	Force bool `json:",omitempty"`
 	// Named gives an id to a cluster that has none (naming.go).

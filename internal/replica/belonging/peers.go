@@ -13,6 +13,12 @@ import (
 // peers is the state of a member with Config.Peers.
 type peers struct {
 	list []string // sorted
+	// logged are the members' addresses after the last change. left are those that members have moved away from, since
+	// each last had an address of its own.
+	logged map[uint64]string
+	left   []string
+	// destination is the address that a call of Move has given to this member since its start, or "".
+	destination string
 	// supplanted holds, for a voter, the last tick at which a stranger has claimed its address. It only
 	// serves to explain errors.
 	supplanted map[uint64]uint64
@@ -30,8 +36,33 @@ func (s *State) membersChanged() {
 	}
 	s.misplaced = s.isMisplaced()
 	s.doubled = s.peers != nil && slices.ContainsFunc(ids(m.Addresses), m.sharesAddress)
+	if s.peers != nil {
+		s.peers.noteMoves(m.Addresses, s.doubled)
+	}
 	if s.survey != nil {
 		clear(s.survey.sightings) // each step needs its own
+	}
+}
+
+// noteMoves renews logged and left.
+func (p *peers) noteMoves(addresses map[uint64]string, doubled bool) {
+	for _, id := range ids(p.logged) {
+		if from, to := p.logged[id], addresses[id]; to != "" && to != from && !slices.Contains(p.left, from) {
+			p.left = append(p.left, from)
+		}
+	}
+	p.logged = addresses
+	if !doubled {
+		p.left = nil
+	}
+}
+
+// noteDestination is called before membersChanged, if an operator has moved a member. If that is this one, it keeps running
+// at its old address until the operator restarts it, and must not ask to be listed there again. But it may have been
+// restarted at a third address already.
+func (s *State) noteDestination(moved uint64) {
+	if s.peers != nil && moved == s.self() && !s.misplaced {
+		s.peers.destination = s.world.Members().Addresses[moved]
 	}
 }
 
@@ -46,7 +77,7 @@ func (s *State) isMisplaced() bool {
 	case logged == "" || own == "" || logged == own || !s.world.Dialable(own):
 		return false
 	case s.peers != nil && slices.Contains(s.peers.list, own):
-		return true
+		return logged != s.peers.destination
 	}
 	onlyVoter := slices.Equal(m.Conf.GetVoters(), []uint64{s.self()})
 	predatesRecovery := s.recovery != nil && s.recovery.address == logged
@@ -80,7 +111,7 @@ func (s *State) lookFor(f *wire.Frame) {
 	}
 }
 
-// mayHaveMoved reports whether a new member may be known by another address than this one of the Peers. That includes
+// mayHaveMoved reports whether a new member may be known by another address than this expected one. That includes
 // one that no log names: this member may have met it while both were new.
 func (s *State) mayHaveMoved(id uint64, address string) bool {
 	m := s.world.Members()
@@ -89,7 +120,7 @@ func (s *State) mayHaveMoved(id uint64, address string) bool {
 		return false
 	}
 	isNew := s.world.DirOf(id) == ""
-	return isNew && named != address && slices.Contains(s.peers.list, address)
+	return isNew && named != address && s.expects(address)
 }
 
 // identified handles the result of an action Identify, on a member that takes part. So members find each

@@ -3,12 +3,14 @@ package belonging
 import (
 	"log/slog"
 	"maps"
+	"slices"
 
 	"github.com/raft/raft/internal/replica/wire"
 )
 
 // With a FrameAddMe, a host asks the leader to list it at the address in its greeting. It repeats that until it is
-// listed there. A host that is no member yet is an applicant.
+// listed there. A host that is no member yet is an applicant. Only the stored directory of a member may ask for an
+// address that the leader does not expect. Any other host waits there until Add names it.
 
 // wantsNoVote is the number in the FrameAddMe of a member with Config.NonVoter.
 const wantsNoVote = 1
@@ -33,6 +35,7 @@ type request struct {
 	at       uint64 // the tick at which it was last repeated
 	proven   bool   // it comes from the stored directory of a member
 	nonVoter bool
+	heir     bool   // the leader has removed a member at its address to make room for it
 	obstacle string // why it is not granted
 }
 
@@ -75,18 +78,25 @@ func (s *State) requested(f *wire.Frame) {
 	if !s.mayRequest(f) {
 		return
 	}
-	v, address := s.surveyed(), f.Remote.Address
-	r := v.requests[f.From]
-	if r == nil && len(v.requests) >= mostRequests && !f.Known {
-		return
-	}
-	if r == nil || r.address != address {
-		r = &request{id: f.From, address: address, nonVoter: f.Numbers[0] == wantsNoVote}
-		v.requests[f.From] = r
-		delete(v.sightings, address)
+	earlier := s.survey.of(f.From)
+	r := earlier
+	if r == nil || r.address != f.Remote.Address {
+		r = &request{id: f.From, address: f.Remote.Address, nonVoter: f.Numbers[0] == wantsNoVote}
 	}
 	r.at = s.world.Now()
 	r.proven = f.Known
+	if !s.mayGrant(r) {
+		s.reportUnlisted(r) // it takes no room in the survey, and wakes no group
+		return
+	}
+	v := s.surveyed()
+	if earlier == nil && len(v.requests) >= mostRequests && !f.Known {
+		return
+	}
+	if r != earlier {
+		v.requests[f.From] = r
+		delete(v.sightings, r.address)
+	}
 	s.do(Wake{})
 	s.converge(0)
 }
@@ -108,7 +118,17 @@ func (s *State) mayRequest(f *wire.Frame) bool {
 	return s.peers != nil && s.cluster != 0
 }
 
-// forgetOldNews drops the requests that are granted or not repeated, and the survey if nothing is left.
+// mayGrant reports whether a host may get the address that it asks for.
+func (s *State) mayGrant(r *request) bool {
+	return r.proven && s.world.Members().knows(r.id) || r.heir || s.expects(r.address)
+}
+
+// expects reports whether an address is among the Peers of this member, or is that of a member.
+func (s *State) expects(address string) bool {
+	return s.peers != nil && slices.Contains(s.peers.list, address) || len(membersAt(s.world.Members().Addresses, address)) > 0
+}
+
+// forgetOldNews drops the requests that are granted, not repeated or no longer expected, and the survey if nothing is left.
 func (s *State) forgetOldNews() {
 	v := s.survey
 	m := s.world.Members()
@@ -117,7 +137,7 @@ func (s *State) forgetOldNews() {
 		return
 	}
 	maps.DeleteFunc(v.requests, func(id uint64, r *request) bool {
-		return now >= r.at+answerTicks || m.Addresses[id] == r.address || m.isSpent(id)
+		return now >= r.at+answerTicks || m.Addresses[id] == r.address || m.isSpent(id) || !s.mayGrant(r)
 	})
 	maps.DeleteFunc(v.sightings, func(_ string, seen *sighting) bool { return now >= max(seen.askedAt+ElectionTicks, seen.until) })
 	if now >= v.surplusAt+ElectionTicks {

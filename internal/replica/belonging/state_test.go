@@ -85,7 +85,13 @@ func TestEachEventInEachPhase(t *testing.T) {
 		{"the news of its removal", frame(2, wire.FrameRemoved), phases{
 			asking: "End >Ended", founding: "End >Ended", joining: "End >Ended", member: "Log Wake >Leaving", leaving: "Wake",
 		}},
-		{"an applicant", frame(9, wire.FrameAddMe), phases{asking: "Send", founding: "Send", joining: "Send", member: "Identify Wake"}},
+		{"an unlisted applicant", frame(9, wire.FrameAddMe), phases{asking: "Send", founding: "Send", joining: "Send", member: "Log"}},
+		{"a listed applicant", func(w *testWorld) Event {
+			w.members = &Membership{Addresses: listOf(1)}
+			request := w.frame(9, wire.FrameAddMe, w.Cluster())
+			request.Frame.Remote.Address = "a:2"
+			return request
+		}, phases{asking: "Send", founding: "Send", joining: "Send", member: "Identify Wake"}},
 		{"a stranger's message", frame(9, wire.FrameMessage), phases{asking: "Send", founding: "Send", joining: "Send", member: "Send", leaving: "Send"}},
 		{"commands are applied", is(Applied{}), phases{}},
 		{"its removal is applied", func(w *testWorld) Event {

@@ -131,6 +131,11 @@ var logSteps = steps{
 	"remove": func(s *script, args []string) {
 		s.change(Change(raftpb.ConfChangeRemoveNode, s.number(args[0]), ChangeDetails{}))
 	},
+	// plan 1@b:1: like move, but an operator has called Move.
+	"plan": func(s *script, args []string) {
+		id, _ := s.host(args[0])
+		s.change(Change(raftpb.ConfChangeUpdateNode, id, ChangeDetails{Addresses: s.hosts(args[0]), Moved: id}))
+	},
 	"move": func(s *script, args []string) {
 		id, _ := s.host(args[0])
 		s.change(Change(raftpb.ConfChangeUpdateNode, id, ChangeDetails{Addresses: s.hosts(args[0])}))
@@ -141,7 +146,9 @@ func (s *script) change(c *raftpb.ConfChangeV2) {
 	next, err := s.members.Try(c, 10)
 	require.NoError(s.t, err, s.place)
 	s.members = next
-	s.handle(Applied{Changed: true})
+	details, err := ReadDetails(c.Context)
+	require.NoError(s.t, err, s.place)
+	s.handle(Applied{Changed: true, Moved: details.Moved})
 }
 
 var errOtherDirectory = errors.New("a host expects another directory")

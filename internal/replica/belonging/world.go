@@ -82,10 +82,11 @@ type Contact struct {
 
 // Identity says who has answered at an address.
 type Identity struct {
-	ID      uint64 // 0 if no host has named its id
-	Address string // the address in the Config of that host
-	Trouble string // why ID is 0
-	isSelf  bool   // the address is another name for the host that has asked
+	ID       uint64 // 0 if no host has named its id
+	Address  string // the address in the Config of that host
+	Trouble  string // why ID is 0
+	NonVoter bool   // that host has Config.NonVoter
+	isSelf   bool   // the address is another name for the host that has asked
 }
 
 // Entrance says how a member enters its group if it has no log.
@@ -124,10 +125,11 @@ type (
 	// Received: a frame has arrived for which State.IsRoutine is false.
 	Received struct{ Frame *wire.Frame }
 	// Applied: the machine has got further entries. Changed is set if they or a snapshot have changed the
-	// members, and Named if they give the cluster an id.
+	// members, and Named if they give the cluster an id. Moved is ChangeDetails.Moved, unless the member had that entry at its start.
 	Applied struct {
 		Changed bool
 		Named   *Lineage
+		Moved   uint64
 	}
 	// Identified ends an action Identify.
 	Identified struct {

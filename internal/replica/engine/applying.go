@@ -248,7 +248,11 @@ func (g *Group) applyChange(e *raftpb.Entry) (*raftpb.ConfChangeV2, error) {
 	g.applying.settled = step.to.Equal(g.members)
 	g.setMembers(step.to)
 	g.viewChanged()
-	g.belong(belonging.Applied{Changed: true, Named: step.named})
+	applied := belonging.Applied{Changed: true, Named: step.named}
+	if e.Index > g.applying.replayed.last {
+		applied.Moved = step.moved
+	}
+	g.belong(applied)
 	g.wake() // the change may have removed this member, or added one that needs the log
 	return change, nil
 }

@@ -21,6 +21,7 @@ type membershipStep struct {
 	entryType raftpb.EntryType
 	data      string
 	named     *belonging.Lineage
+	moved     uint64
 }
 
 // noMembers is the membership before the first entry.
@@ -38,7 +39,7 @@ func (s *memberships) after(from *belonging.Membership, e *raftpb.Entry, change 
 		return membershipStep{}, err
 	}
 	details, _ := belonging.ReadDetails(change.GetContext()) // After has checked the error
-	step := membershipStep{from: from, to: s.share(next), index: e.Index, entryType: e.Type, data: string(e.Data), named: details.Named}
+	step := membershipStep{from: from, to: s.share(next), index: e.Index, entryType: e.Type, data: string(e.Data), named: details.Named, moved: details.Moved}
 	s.steps[s.nextStep] = step
 	s.nextStep = (s.nextStep + 1) % len(s.steps)
 	return step, nil

@@ -77,7 +77,7 @@ func (m *Member) Move(ctx context.Context, id uint64, address string) error {
 	if err != nil {
 		return err
 	}
-	details := belonging.ChangeDetails{Addresses: map[uint64]string{id: address}}
+	details := belonging.ChangeDetails{Addresses: map[uint64]string{id: address}, Moved: id}
 	if err := m.change(ctx, raftpb.ConfChangeUpdateNode, id, details, false); err != nil {
 		return err
 	}
@@ -213,11 +213,15 @@ func (m *Member) beginAdding(ctx context.Context, id uint64, address string, for
 		}
 	}
 	v, _ := m.now()
-	// A member with Peers adds itself as soon as it runs, so a vote that it has by now was not asked for.
+	// A leader adds a member that its Peers list as soon as that runs, so a vote that it has by now was not asked for.
 	inheritsRole := len(m.host.cfg.Peers) > 0 && v.Members.NonVoter(former)
 	nonVoter = how.NonVoter || inheritsRole || v.Members.KeepsNonVoter(id, former)
 	if v.Members.Addresses[id] == address && v.Members.NonVoter(id) == nonVoter {
 		return nonVoter, nil
+	}
+	if isNew := v.Members.Addresses[id] == "" || v.Members.Voteless[id]; isNew && !nonVoter && m.wantsNoVote(ctx, id, address) {
+		return false, engine.NoEffect(fmt.Errorf("the new member at %s has Config.NonVoter, but this call would make it a voter: "+
+			"pass NonVoter (--non-voter), or restart that member without the setting", address))
 	}
 	kind, details := v.Members.Addition(id, address, former, nonVoter)
 	return nonVoter, m.change(ctx, kind, id, details, how.Force)

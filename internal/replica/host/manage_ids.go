@@ -11,7 +11,7 @@ import (
 	"github.com/raft/raft/internal/replica/engine"
 )
 
-// This file finds the id of a new member, for Add and Replace with the id 0.
+// This file asks a new member about itself, for Add and Replace: for its id if that is 0, and for its role.
 
 // strayTicks is how long a name may lead to a host with another address before the call is refused.
 // A stale name passes, but another spelling does not.
@@ -34,6 +34,18 @@ func (m *Member) idAt(ctx context.Context, address string, former uint64) (uint6
 		wait.cause = m.whyEnded(ctx)
 	}
 	return 0, err
+}
+
+// wantsNoVote reports whether a new member of a cluster with Peers runs, and has Config.NonVoter. It does not wait for
+// a slow connection, because a member that is added by its id need not run yet.
+func (m *Member) wantsNoVote(ctx context.Context, id uint64, address string) bool {
+	if len(m.host.cfg.Peers) == 0 {
+		return false
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	there := m.host.transport.Ask(ctx, address, func(belonging.Identity) { cancel() })
+	return there.ID == id && there.NonVoter
 }
 
 // listedAt returns the member other than `former` that has an address in the log, or 0.

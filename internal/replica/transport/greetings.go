@@ -100,7 +100,7 @@ func IdentityOf(answer *wire.Answer, err error) belonging.Identity {
 	case answer.ID == 0:
 		return unidentified(wire.ErrNoGreeting, remedyOfGreeting(wire.ErrNoGreeting))
 	}
-	return belonging.Identity{ID: answer.ID, Address: answer.Address}
+	return belonging.Identity{ID: answer.ID, Address: answer.Address, NonVoter: answer.NonVoter}
 }
 
 func unidentified(err error, remedy string) belonging.Identity {

@@ -107,7 +107,8 @@ func (m *Member) Remove(id uint64) *Call {
 
 // Move begins to change the address of a member.
 func (m *Member) Move(id uint64, address string) *Call {
-	return m.begin(engine.NewChange(belonging.Change(raftpb.ConfChangeUpdateNode, id, belonging.ChangeDetails{Addresses: map[uint64]string{id: address}})))
+	details := belonging.ChangeDetails{Addresses: map[uint64]string{id: address}, Moved: id}
+	return m.begin(engine.NewChange(belonging.Change(raftpb.ConfChangeUpdateNode, id, details)))
 }
 
 // Settle begins the last part of each call that changes the members. After ErrRemoved, that call waits for RemovalIsSettled.

@@ -11,7 +11,7 @@ import (
 )
 
 // peersRun is a run whose members have replica.Config.Peers. Its servers lose their disks, and no operator
-// adds or replaces a member. It uses the network, the disks and the checks of a machineRun. But there the
+// replaces a member. It uses the network, the disks and the checks of a machineRun. But there the
 // number of a host is also the id of its member, and here each new disk has another id.
 //
 // Each cluster that is founded gets a machineGroup for its history. A second one may begin only when no
@@ -30,6 +30,9 @@ type peersRun struct {
 	swapped bool
 	// sawRequest has the ids of the disks that were in use while a server had a request for a bootstrap.
 	sawRequest map[uint64]bool
+	// admitted has the ids of all members so far, and expected the addresses at which new ones may appear.
+	admitted map[uint64]bool
+	expected map[string]bool
 	// calmSince is the last step at which a fault has delayed or dropped frames.
 	calmSince int
 }
@@ -60,6 +63,7 @@ type peerServer struct {
 
 func (t *Test) newPeersRun(p *machinePlan) *peersRun {
 	r := &peersRun{machineRun: t.newRun(p), clusters: map[uint64]*machineGroup{}, sawRequest: map[uint64]bool{}}
+	r.admitted, r.expected = map[uint64]bool{}, map[string]bool{}
 	r.resolve = r.lookUp
 	return r
 }
@@ -192,6 +196,7 @@ func (r *peersRun) stepServer(s *peerServer) {
 	const leastDownSteps, downSpread, downSalt = 5, 200, 3
 	h := s.host
 	r.noteWaiting(s)
+	r.addIfAdvised(s)
 	if r.mountIsDue(s) {
 		r.mount(s)
 	}
@@ -304,6 +309,7 @@ func (r *peersRun) check(s *peerServer) {
 			r.fail(OneHistory, "%v has added member %d, an impostor that does not run at the address %s that it claims", s, id, v.Members[id])
 		}
 	}
+	r.checkExpected(s, v)
 	r.checkKept(s, v)
 	if r.moving && v.Lead == s.id && r.listsAll(v) {
 		r.moving = false
@@ -330,6 +336,7 @@ func (r *peersRun) enter(s *peerServer, cluster uint64) {
 			r.fail(OneHistory, "%v bootstraps a second cluster, although it has seen an existing one among its Peers since it started", s)
 		}
 		r.checkRequested(s)
+		r.expect(s.listed)
 		g = &machineGroup{}
 		r.addGroup(g)
 		r.clusters[cluster] = g

@@ -20,8 +20,9 @@ const (
 	answersSteps = 20 * stepsPerTick
 )
 
-// heal ends all faults. If a majority was kept, all servers must become its members by themselves, and without a
-// request that wakes them. Otherwise they must not found a second cluster, until the remaining disks are wiped, too.
+// heal ends all faults. If a majority was kept, all servers must become its members, without a request that
+// wakes them, and by themselves unless the leader does not expect them.
+// Otherwise they must not found a second cluster, until the remaining disks are wiped, too.
 func (r *peersRun) heal() {
 	for r.failure == nil && slices.ContainsFunc(r.servers, func(s *peerServer) bool { return s.unmounted != nil }) {
 		r.step()

@@ -10,7 +10,7 @@ const peersEvery = 5
 
 // In such a run, M and X are the numbers of servers, and these events have a meaning of their own:
 //   - eventWipe: server M loses its disk, unless that costs the majority and X is not 0. It starts again after N steps.
-//   - eventAdd: a further server starts. If X is 0, its list lacks its own address.
+//   - eventAdd: a further server starts, which the running ones do not list. If X is 0, its list lacks its own address.
 //   - eventStranger: a stranger asks all members to be added, and claims the address of server X.
 //   - eventMove: server M stops, and starts at a new address after N steps.
 const (
