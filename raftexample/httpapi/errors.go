@@ -99,7 +99,8 @@ func (h *Handler) fail(w http.ResponseWriter, r *http.Request, err error) {
 	h.writeJSON(w, status, body)
 }
 
-// refusal returns the HTTP status and body for err. If the status is 500, it also logs err.
+// refusal returns the HTTP status and body for err. If the status is 500, only the log gets the
+// text of err, which may name files or quote data.
 func (h *Handler) refusal(r *http.Request, err error) (int, api.ErrorBody) {
 	status, code := statusOf(err)
 	switch status {
@@ -108,7 +109,8 @@ func (h *Handler) refusal(r *http.Request, err error) (int, api.ErrorBody) {
 			err = fmt.Errorf("%w: %w", raftnode.ErrShuttingDown, err)
 		}
 	case http.StatusInternalServerError:
-		h.log.Error("request failed", "method", r.Method, "path", r.URL.Path, "err", err)
+		h.log.Error("request failed", "method", r.Method, "route", routeOf(r), "err", err)
+		err = errors.New("the request has failed, and this member's log says why")
 	}
 	return status, api.ErrorBody{Error: err.Error(), Code: code}
 }

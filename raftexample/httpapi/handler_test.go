@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -179,12 +180,22 @@ func TestStatusOfStoreErrors(t *testing.T) {
 			for _, rq := range requests {
 				w := request(t, h, rq.method, rq.target, rq.body)
 				require.Equal(t, tt.status, w.Code, "%s %s", rq.method, rq.target)
-				require.Contains(t, errorIn(t, w.Body.String()), tt.err.Error())
+				require.Equal(t, tt.status != 500, strings.Contains(errorIn(t, w.Body.String()), tt.err.Error()), w.Body)
 				require.Contains(t, w.Body.String(), fmt.Sprintf(`"code":%q`, tt.code))
 				require.Equal(t, tt.status == 503, w.Header().Get("Retry-After") != "", "Retry-After")
 			}
 		})
 	}
+}
+
+func TestFailureIsLoggedWithoutKeyAndValue(t *testing.T) {
+	store := newFakeStore()
+	store.err = errors.New("disk on fire")
+	var log strings.Builder
+	h := httpapi.New(store, httpapi.Options{Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
+	require.Equal(t, 500, request(t, h, "PUT", "/kv/secret-key", "secret-value").Code)
+	require.Contains(t, log.String(), "disk on fire")
+	require.NotContains(t, log.String(), "secret")
 }
 
 func TestHealthReason(t *testing.T) {

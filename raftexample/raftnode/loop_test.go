@@ -166,6 +166,7 @@ func TestFailureStopsMember(t *testing.T) {
 			require.Equal(t, errEnded, (<-applied).err)
 			require.ErrorIs(t, b.Health(), boom)
 			require.ErrorIs(t, b.Health(), raft.ErrStopped)
+			require.NotContains(t, b.Health().Error(), boom.Error(), "probes and clients get this text")
 			require.ErrorIs(t, must.Fail(b.WaitLeader(t.Context())), boom)
 			<-b.raft.Done()
 		})

@@ -322,5 +322,12 @@ func (n *Node) stopReason() error {
 	case errors.Is(cause, ErrRemoved):
 		return ErrRemoved
 	}
-	return fmt.Errorf("%w: %w", raft.ErrStopped, cause)
+	return failedError{cause}
 }
+
+// failedError is for the requests to a member that has failed. Its text reaches clients and probes,
+// so it leaves out the cause, which may name files or quote data.
+type failedError struct{ cause error }
+
+func (failedError) Error() string     { return "this member has failed, and its log says why" }
+func (e failedError) Unwrap() []error { return []error{raft.ErrStopped, e.cause} }

@@ -127,7 +127,7 @@ func (g *Staging) Set(key, value []byte) error {
 		return invalidf("the staging of this snapshot was already finished or aborted")
 	}
 	if len(g.tables) > 0 && bytes.Compare(key, g.lastKey) <= 0 {
-		return invalidf("snapshot keys are out of order: key %q after %q", key, g.lastKey)
+		return invalidf("snapshot keys are out of order: a key of %d bytes is not above the previous one", len(key))
 	}
 	if err := g.store.enter(); err != nil {
 		return err
