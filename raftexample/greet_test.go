@@ -85,7 +85,7 @@ func TestGreetingWorksWithTLSAndToken(t *testing.T) {
 	peer := ports.Reserve(t)
 	common := []string{"--id", "1", "--cluster", "1=https://" + peer, "--listen-client", ":0", "--tick", "30ms",
 		"--peer-cert", files.Cert, "--peer-key", files.Key, "--peer-ca", files.CA, "--client-cert", files.Cert, "--client-key", files.Key}
-	for _, extra := range [][]string{nil, {"--client-ca", files.CA}, {"--token-file", token}, {"--client-ca", files.CA, "--token-file", token}} {
+	for _, extra := range [][]string{{"--insecure"}, {"--client-ca", files.CA}, {"--token-file", token}, {"--client-ca", files.CA, "--token-file", token}} {
 		p := launch(t, append(common[:len(common):len(common)], extra...)...)
 		require.Eventually(t, func() bool { return strings.Contains(p.said(), "Ctrl-C stops it") }, patience, 10*time.Millisecond)
 		require.Contains(t, p.said(), "https://127.0.0.1:")

@@ -25,10 +25,10 @@ const usage = `raftexample is a replicated, linearizable key-value store over HT
   raftexample help flags           list the flags for running a member
 
 Examples:
-  raftexample --id 1 --cluster 1=http://a:12379,2=http://b:12379 --insecure
-  raftexample bootstrap --endpoints a:12380,b:12380
+  raftexample help certs           show how to run three members with TLS
+  raftexample status --endpoints a:12380,b:12380 --ca ca.pem --token-file token
   raftexample put greeting hello
-  raftexample members add 3 http://c:12379 --learner
+  raftexample members add 3 https://c:12379 --learner
   curl http://127.0.0.1:12380/kv/greeting       also /status, /members, /healthz
 `
 
@@ -46,7 +46,7 @@ const flagsUsage = `raftexample --id N --cluster LIST runs a member; without bot
   --token-file FILE      holds a token that clients must send: 16 bytes or more
   --client-hosts LIST    allowed Host names, if clients use no token and no TLS
   --max-clients N        connection limit; evicts the longest idle one    (1024)
-  --insecure             allow non-loopback listen addresses without TLS
+  --insecure             listen beyond loopback without TLS or authentication
   --cluster-name NAME    must be the same on all members           (raftexample)
   --snapshot-entries N   compact the Raft log after N entries           (100000)
   --snapshot-bytes N     or after N bytes                             (67108864)

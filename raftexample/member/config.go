@@ -70,7 +70,8 @@ type Config struct {
 	// localhost, and the hosts in ClientAddr and this member's URL always work. With a token or
 	// with TLS for clients, every host name works.
 	ClientHosts []string
-	// Insecure allows connections from other machines without TLS.
+	// Insecure allows connections from other machines without TLS, and from clients without a
+	// token or a certificate.
 	Insecure bool
 
 	// TickInterval is the duration of a tick. SnapshotEntries and SnapshotBytes define how much of

@@ -35,7 +35,7 @@ func (m *Member) listen(ctx context.Context) (err error) {
 		}
 	}
 	if !m.cfg.Insecure {
-		if err := m.security.checkReach(m.peerListener.Addr(), m.clientListener.Addr()); err != nil {
+		if err := m.security.checkReach(m.peerListener.Addr(), m.clientListener.Addr(), m.cfg.ClientTLS.CA); err != nil {
 			return err
 		}
 	}

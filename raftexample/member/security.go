@@ -98,9 +98,9 @@ func (s *security) overTLS(peers, clients net.Listener) (net.Listener, net.Liste
 	return peers, clients
 }
 
-// checkReach returns an error if other machines can connect without TLS. It is not called if
-// Config.Insecure is set.
-func (s *security) checkReach(peers, clients net.Addr) error {
+// checkReach returns an error if other machines can connect without TLS, or without a credential.
+// It is not called if Config.Insecure is set.
+func (s *security) checkReach(peers, clients net.Addr, clientCA string) error {
 	if s.peers == nil && !isLoopback(peers) {
 		return usagef("the address for peers, %s, can be reached by other servers, "+
 			"and without TLS anyone who connects has full control of the cluster: give --peer-cert, "+
@@ -109,6 +109,11 @@ func (s *security) checkReach(peers, clients net.Addr) error {
 	if s.clients == nil && !isLoopback(clients) {
 		return usagef("the address for clients, %s, can be reached by other servers, "+
 			"and without TLS client traffic can be read and changed: give --client-cert and --client-key (see raftexample certs), "+
+			"or --insecure if the network is private and trusted", clients)
+	}
+	if s.token == nil && clientCA == "" && !isLoopback(clients) {
+		return usagef("the address for clients, %s, can be reached by other servers, "+
+			"and without authentication anyone can read and change all data: give --token-file or --client-ca, "+
 			"or --insecure if the network is private and trusted", clients)
 	}
 	return nil

@@ -20,6 +20,7 @@ import (
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/member"
 	"github.com/raft/raft/rafthttp"
+	replicacerts "github.com/raft/raft/replica/certs"
 )
 
 func newAuthority(t *testing.T) *certs.Authority {
@@ -71,7 +72,12 @@ func TestTLSPeersNeedCertificates(t *testing.T) {
 
 	client := must.Do(c.authority.Client("alice", time.Hour))
 	elsewhere := must.Do(c.authority.Member("another", 2, nil, time.Hour))
+	// This one is for clients and servers, and names the members' host.
+	service := certs.Files{Cert: filepath.Join(t.TempDir(), "web.pem"), Key: filepath.Join(t.TempDir(), "web.key")}
+	ca := must.Do(replicacerts.OpenAuthority(client.CA, filepath.Join(filepath.Dir(client.CA), "ca.key"), ""))
+	require.NoError(t, ca.Issue(service.Cert, service.Key, replicacerts.ForHosts("web", []string{"127.0.0.1"}), time.Hour))
 	for name, files := range map[string]certs.Files{
+		"another service's":             service,
 		"no certificate":                {},
 		"another authority's":           memberFiles(newAuthority(t), 2),
 		"a client's":                    client,
@@ -242,6 +248,9 @@ func TestConfigFilesUnusable(t *testing.T) {
 
 func TestTLSNeededForOtherMachines(t *testing.T) {
 	files := memberFiles(newAuthority(t), 1)
+	serverOnly := certs.Files{Cert: files.Cert, Key: files.Key}
+	token := filepath.Join(t.TempDir(), "token")
+	require.NoError(t, os.WriteFile(token, []byte("0123456789abcdef\n"), 0o600))
 	everywhere := func(c *member.Config) { c.ClientAddr, c.PeerAddr = "0.0.0.0:0", "0.0.0.0:0" }
 	for _, tt := range []struct {
 		name string
@@ -252,7 +261,11 @@ func TestTLSNeededForOtherMachines(t *testing.T) {
 		{"all machines, TLS between peers only", func(c *member.Config) { everywhere(c); c.TLS = files }, "--client-cert"},
 		{"all machines, TLS for clients only", func(c *member.Config) { everywhere(c); c.ClientTLS = files }, "--peer-cert"},
 		{"clients on all machines", func(c *member.Config) { c.ClientAddr = ":0" }, "--insecure"},
-		{"TLS", func(c *member.Config) { everywhere(c); c.TLS, c.ClientTLS = files, files }, ""},
+		{"TLS without a credential", func(c *member.Config) { c.ClientAddr, c.ClientTLS = ":0", serverOnly }, "--token-file or --client-ca"},
+		{"a token without TLS", func(c *member.Config) { c.ClientAddr, c.TokenFile = ":0", token }, "--client-cert"},
+		{"TLS and a token", func(c *member.Config) { c.ClientAddr, c.ClientTLS, c.TokenFile = ":0", serverOnly, token }, ""},
+		{"TLS without a credential, this machine only", func(c *member.Config) { c.ClientTLS = serverOnly }, ""},
+		{"TLS and client certificates", func(c *member.Config) { everywhere(c); c.TLS, c.ClientTLS = files, files }, ""},
 		{"on request", func(c *member.Config) { everywhere(c); c.Insecure = true }, ""},
 		{"this machine only", func(*member.Config) {}, ""},
 	} {
