@@ -111,8 +111,11 @@ type composeFile struct {
 			StartPeriod       model.Duration `yaml:"start_period"`
 		}
 		Command, Ports, Volumes []string
+		Environment             map[string]string
+		DependsOn               map[string]struct{ Condition string } `yaml:"depends_on"`
 	}
 	Volumes map[string]any
+	Image   any `yaml:"x-image"`
 	Member  any `yaml:"x-member"`
 	Cluster any `yaml:"x-cluster"`
 }
@@ -120,15 +123,17 @@ type composeFile struct {
 func TestDeployComposeStartsMembers(t *testing.T) {
 	var file composeFile
 	parsed(t, "compose.yml", &file)
-	require.Len(t, file.Services, 3)
+	require.Len(t, file.Services, 4)
 	for id := uint64(1); id <= 3; id++ {
 		name := fmt.Sprint("member", id)
 		service := file.Services[name]
 		o := must.Do(parse(service.Command))
 		require.Equal(t, id, o.member.ID)
 		require.Len(t, o.member.Cluster, 3)
-		require.Equal(t, fmt.Sprintf("http://%s:12379", name), o.member.Cluster[id-1].URL, "members find each other by name")
-		require.Equal(t, []string{name + ":/data"}, service.Volumes)
+		require.Equal(t, fmt.Sprintf("https://%s:12379", name), o.member.Cluster[id-1].URL, "members find each other by name")
+		require.Equal(t, []string{name + ":/data", "certs:/certs:ro"}, service.Volumes)
+		require.Equal(t, "service_completed_successfully", service.DependsOn["certs"].Condition)
+		require.False(t, o.member.Insecure)
 		require.Contains(t, service.Command, "/data")
 		require.Contains(t, file.Volumes, name)
 		require.Regexp(t, `^127\.0\.0\.1:\d+:12380$`, service.Ports[0], "the port is open only to this machine")

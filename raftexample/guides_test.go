@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/ci"
+	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/internal/must"
@@ -71,6 +72,29 @@ func TestDeployGuideCerts(t *testing.T) {
 		ci.Missing(t, "a default port is taken: ", said.said())
 	}
 	require.Contains(t, table, "https://127.0.0.1:32380")
+}
+
+// The test runs the commands of the Compose file as processes, with loopback ports in place of the containers' names.
+func TestDeployComposeNeedsCertificates(t *testing.T) {
+	var file composeFile
+	parsed(t, "compose.yml", &file)
+	dir, addrs := t.TempDir(), ports.ReserveMany(t, 6)
+	local := func(service, clientAddr string) []string {
+		r := strings.NewReplacer("member1:12379", addrs[3], "member2:12379", addrs[4], "member3:12379", addrs[5],
+			":12380", strings.TrimPrefix(clientAddr, "127.0.0.1"), "/data", dir, "/certs", dir)
+		return strings.Split(r.Replace(strings.Join(file.Services[service].Command, "\n")), "\n")
+	}
+	asked(t, local("certs", "")...)
+	for i := range 3 {
+		launch(t, local(fmt.Sprint("member", i+1), addrs[i])...)
+	}
+	for name, path := range file.Services["member1"].Environment {
+		t.Setenv(name, strings.Replace(path, "/certs", dir, 1))
+	}
+	t.Setenv(endpointsVariable, strings.Join(addrs[:3], ","))
+	asked(t, "put", "greeting", "hello", "--timeout", "1m")
+	require.Contains(t, asked(t, "get", "greeting"), "hello")
+	requireFails(t, 1, "certificate", "get", "greeting", "--cert=", "--key=", "--timeout", "1s")
 }
 
 // The test runs the guide's commands for three machines, unchanged, but with two fake programs. The
