@@ -50,7 +50,7 @@ esac`,
 
 const guideFunctions = `
 # visits adds to the counter on a machine, and checks the result.
-visits() { [ "$(curl -fsS -m 20 --cacert certs/ca.crt -X POST "https://$1:$HTTP_PORT/visits?by=$2")" = "$3" ]; }
+visits() { [ "$(curl -fsS -m 20 --cacert certs/ca.crt -H "Authorization: Bearer $(cat client-token)" -X POST "https://$1:$HTTP_PORT/visits?by=$2")" = "$3" ]; }
 crash() { kill -9 "$(cat "$MACHINES/$1/pid")"; while [ -e "$MACHINES/$1/pid" ]; do sleep 0.02; done; }
 lose() { crash $1; rm -r "$MACHINES/$1/counters"; }
 # die makes a server unreachable, and boot brings it back with its disk.

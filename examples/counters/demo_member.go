@@ -62,7 +62,7 @@ func (m *demoMember) start() error {
 	}
 	defer logFile.Close()
 	cmd := exec.Command(program, "-id", strconv.Itoa(m.id), "-port", strconv.Itoa(m.port), "-dir", m.dir)
-	cmd.Env = append(os.Environ(), demoDirVariable+"="+m.dir)
+	cmd.Env = append(os.Environ(), demoDirVariable+"="+m.dir, "RAFT_CLIENT_TOKEN=") // the printed lines send no token
 	cmd.Stderr = logFile
 	if _, err := cmd.StdinPipe(); err != nil { // stays open until Wait returns
 		return err

@@ -16,13 +16,13 @@
 // A member whose directory is deleted gets the counters back from the others when it starts again.
 //
 // http://127.0.0.1:8001/raft/ shows the cluster. To change it there, or to take backups, start the members
-// with a secret in the environment variable RAFT_TOKEN. docs/operate/deploy.md runs this program on three machines.
+// with a secret in the environment variable RAFT_TOKEN. Beyond loopback, they need that and -tls, and clients must
+// send a token: see package examples/clientport. docs/operate/deploy.md runs this program on three servers.
 package main
 
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -39,6 +39,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/raft/raft/examples/clientport"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
 	"github.com/raft/raft/replica/certs"
@@ -83,11 +84,13 @@ func main() {
 	nonVoter := flag.Bool("non-voter", false, "join the cluster as a non-voter")
 	clients := flag.String("http", "", "the HTTP listen `address` for clients and operators (default: see -port)")
 	certificates := flag.String("tls", "", "the `directory` with the TLS certificates created by 'raftctl certs', for members and clients")
+	insecure := flag.Bool("insecure", false, clientport.InsecureUsage)
 	flag.Parse()
 	cfg := replica.Config{
 		Dir:           *dir,
 		Address:       *address,
 		Peers:         strings.Split(*peers, ","),
+		Plaintext:     *insecure,
 		NonVoter:      *nonVoter,
 		SnapshotBytes: *snapshot,
 		VerifyEvery:   time.Hour,
@@ -118,38 +121,36 @@ func main() {
 func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
 func run(ctx context.Context, cfg replica.Config, clients, certificates string) (err error) {
-	server := &http.Server{Addr: clients, ReadHeaderTimeout: 5 * time.Second}
-	scheme, serve := "http", server.ListenAndServe
 	if certificates != "" {
 		if cfg.TLS, err = certs.Load(certificates); err != nil {
 			return err
 		}
-		server.TLSConfig = &tls.Config{GetCertificate: cfg.TLS.GetCertificate} // clients need no certificates
-		scheme, serve = "https", func() error { return server.ListenAndServeTLS("", "") }
 	}
+	port, err := clientport.Open(clients, cfg.TLS, cfg.Plaintext)
+	if err != nil {
+		return err
+	}
+	defer port.Close()
 	member, err := replica.Open(ctx, cfg, Counters{})
 	if err != nil {
 		return err
 	}
-	server.Handler = handler(member)
-	go func() {
-		select {
-		case <-ctx.Done():
-		case <-member.Done():
-		}
-		_ = server.Close()
-	}()
-	log.Printf("to increment a counter, run: curl -X POST '%s://%s/visits?by=2'", scheme, server.Addr)
-	if err := serve(); !errors.Is(err, http.ErrServerClosed) {
-		return errors.Join(err, member.Close())
+	restore := func(ctx context.Context, _ uint64, r io.Reader) error { return member.Restore(ctx, r, Counters{}) }
+	operators := admin.Handler(member, admin.Options{Token: port.AdminToken, Restore: restore})
+	failed := make(chan error, 1)
+	go func() { failed <- port.Serve(port.Routes(handler(member), operators)) }()
+	log.Printf("to increment a counter, run: curl -X POST '%s/visits?by=2'", port.URL)
+	select {
+	case <-ctx.Done():
+	case <-member.Done():
+	case err = <-failed:
 	}
-	return member.Close()
+	port.Close()
+	return errors.Join(err, member.Close())
 }
 
 func handler(member *replica.Member[Counters, Add, int]) http.Handler {
 	mux := http.NewServeMux()
-	restore := func(ctx context.Context, _ uint64, r io.Reader) error { return member.Restore(ctx, r, Counters{}) }
-	mux.Handle("/raft/", admin.Handler(member, admin.Options{Token: os.Getenv("RAFT_TOKEN"), Restore: restore}))
 	mux.HandleFunc("POST /{key}", func(w http.ResponseWriter, r *http.Request) {
 		by, err := strconv.Atoi(r.FormValue("by"))
 		if err != nil || !utf8.ValidString(r.PathValue("key")) {
@@ -169,12 +170,9 @@ func handler(member *replica.Member[Counters, Add, int]) http.Handler {
 }
 
 func answer(w http.ResponseWriter, value int, err error) {
-	switch {
-	case errors.Is(err, replica.ErrUnknownOutcome):
-		http.Error(w, err.Error(), http.StatusGatewayTimeout)
-	case err != nil:
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
-	default:
-		fmt.Fprintln(w, value)
+	if err != nil {
+		clientport.Fail(w, err)
+		return
 	}
+	fmt.Fprintln(w, value)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/examples/clientport"
 	"github.com/raft/raft/examples/internal/processes"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/replica"
@@ -56,8 +57,12 @@ func runChaosHost(args []string) {
 			ID: id, Dir: args[1], Listen: args[2], Members: hosts, Quiesce: true, SnapshotBytes: 5000,
 		}, chaosGroups)
 	}
+	var port *clientport.Port
 	if err == nil {
-		err = s.serve(context.Background(), args[3])
+		port, err = clientport.Open(args[3], nil, false)
+	}
+	if err == nil {
+		err = s.serve(context.Background(), port)
 	}
 	fmt.Fprintln(os.Stderr, err)
 	os.Exit(1)

@@ -6,15 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"strconv"
 	"time"
 
-	"github.com/raft/raft/replica"
+	"github.com/raft/raft/examples/clientport"
 	"github.com/raft/raft/replica/admin"
 )
 
-func handler(s *shards) http.Handler {
+func handler(s *shards, port *clientport.Port) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /counters/{key}", func(w http.ResponseWriter, r *http.Request) {
 		by, err := strconv.Atoi(r.FormValue("by"))
@@ -36,29 +35,26 @@ func handler(s *shards) http.Handler {
 		data, encodeErr := json.MarshalIndent(all, "", "\t")
 		answer(w, string(data), errors.Join(err, encodeErr))
 	})
-	outer, operators := http.NewServeMux(), admin.Handler(s.host, admin.Options{Token: os.Getenv("RAFT_TOKEN")})
-	outer.Handle("/raft/", operators)
-	outer.Handle("/metrics", operators)
-	outer.Handle("/{$}", http.RedirectHandler("/raft/", http.StatusFound))
-	outer.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+	mux.Handle("/{$}", http.RedirectHandler("/raft/", http.StatusFound))
+	own := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 		defer cancel()
 		mux.ServeHTTP(w, r.WithContext(ctx))
 	})
-	return outer
+	operators := admin.Handler(s.host, admin.Options{Token: port.AdminToken})
+	routes := port.Routes(own, operators)
+	routes.Handle("/metrics", operators)
+	return routes
 }
 
-// requestTimeout limits the time for a request. If a group has no majority during that time, the answer
+// requestTimeout limits the time for a request. If a group has no majority during that time, the log
 // names the missing hosts.
 const requestTimeout = 30 * time.Second
 
 func answer(w http.ResponseWriter, value any, err error) {
-	switch {
-	case errors.Is(err, replica.ErrUnknownOutcome):
-		http.Error(w, err.Error(), http.StatusGatewayTimeout)
-	case err != nil:
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
-	default:
-		fmt.Fprintln(w, value)
+	if err != nil {
+		clientport.Fail(w, err)
+		return
 	}
+	fmt.Fprintln(w, value)
 }

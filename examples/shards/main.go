@@ -34,13 +34,12 @@ import (
 	"fmt"
 	"log"
 	"log/slog"
-	"net/http"
 	"os"
 	"os/signal"
 	"path/filepath"
 	"syscall"
-	"time"
 
+	"github.com/raft/raft/examples/clientport"
 	"github.com/raft/raft/replica"
 )
 
@@ -66,19 +65,23 @@ func run(ctx context.Context, id uint64, port int, dir string, snapshot int64) e
 	address := func(id uint64) string { return fmt.Sprintf("127.0.0.1:%d", port+int(id)) }
 	hosts := map[uint64]string{1: address(1), 2: address(2), 3: address(3), id: address(id)}
 	cfg := replica.Config{ID: id, Dir: filepath.Join(dir, fmt.Sprint(id)), Members: hosts, SnapshotBytes: snapshot}
+	clients, err := clientport.Open(fmt.Sprintf("127.0.0.1:%d", port+1000+int(id)), nil, false)
+	if err != nil {
+		return err
+	}
+	defer clients.Close()
 	s, err := open(ctx, cfg, groups)
 	if err != nil {
 		return err
 	}
-	return s.serve(ctx, fmt.Sprintf("127.0.0.1:%d", port+1000+int(id)))
+	return s.serve(ctx, clients)
 }
 
 // serve answers clients until ctx ends, or all groups on this host have ended.
-func (s *shards) serve(ctx context.Context, listen string) error {
-	server := &http.Server{Addr: listen, Handler: handler(s), ReadHeaderTimeout: 5 * time.Second}
-	log.Printf("see http://%s", server.Addr)
+func (s *shards) serve(ctx context.Context, port *clientport.Port) error {
+	log.Print("see ", port.URL)
 	failed := make(chan error, 1)
-	go func() { failed <- server.ListenAndServe() }()
+	go func() { failed <- port.Serve(handler(s, port)) }()
 	var err error
 	select {
 	case <-ctx.Done():
@@ -90,5 +93,6 @@ func (s *shards) serve(ctx context.Context, listen string) error {
 			log.Print("all groups have moved to other hosts")
 		}
 	}
-	return errors.Join(err, server.Close(), s.host.Close())
+	port.Close()
+	return errors.Join(err, s.host.Close())
 }

@@ -8,14 +8,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"strings"
 	"time"
 	"unicode/utf8"
 
+	"github.com/raft/raft/examples/clientport"
 	"github.com/raft/raft/raftsql"
-	"github.com/raft/raft/replica"
-	"github.com/raft/raft/replica/admin"
 )
 
 // patience limits the wait for the cluster.
@@ -23,13 +21,8 @@ const patience = 10 * time.Second
 
 var errRequest = errors.New("bad request")
 
-func handler(db *raftsql.DB, shell bool) http.Handler {
+func handler(db *raftsql.DB) http.Handler {
 	mux := http.NewServeMux()
-	options := admin.Options{Token: os.Getenv("RAFT_TOKEN")}
-	if shell {
-		options.Shell = db.Shell
-	}
-	mux.Handle("/raft/", db.Handler(options))
 	mux.HandleFunc("POST /jobs", func(w http.ResponseWriter, r *http.Request) {
 		const largestJob = 128 << 10
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, largestJob))
@@ -97,12 +90,12 @@ func answer(w http.ResponseWriter, value any, err error) {
 	case errors.Is(err, errNoJob):
 		w.WriteHeader(http.StatusNoContent)
 	case errors.Is(err, errNoLease):
-		http.Error(w, err.Error(), http.StatusNotFound)
-	case errors.Is(err, errRequest) || errors.Is(err, raftsql.ErrKeyReused):
+		http.Error(w, errNoLease.Error(), http.StatusNotFound)
+	case errors.Is(err, errRequest):
 		http.Error(w, err.Error(), http.StatusBadRequest)
-	case errors.Is(err, replica.ErrUnknownOutcome):
-		http.Error(w, err.Error(), http.StatusGatewayTimeout)
+	case errors.Is(err, raftsql.ErrKeyReused):
+		http.Error(w, raftsql.ErrKeyReused.Error(), http.StatusBadRequest)
 	default:
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		clientport.Fail(w, err)
 	}
 }

@@ -13,26 +13,26 @@
 //	jobs -dir jobs-N -http 127.0.0.1:800N -address 127.0.0.1:700N -peers 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
 //
 // http://127.0.0.1:8001/raft/ shows the cluster. To change it there, or to take backups, start the members
-// with a secret in the environment variable RAFT_TOKEN.
+// with a secret in the environment variable RAFT_TOKEN. Beyond loopback, they need that and -tls, and clients must
+// send a token: see package examples/clientport.
 package main
 
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"flag"
 	"log"
-	"net"
-	"net/http"
 	"os"
 	"os/signal"
 	"strings"
 	"syscall"
 	"time"
 
+	"github.com/raft/raft/examples/clientport"
 	"github.com/raft/raft/raftsql/archive"
 	"github.com/raft/raft/replica"
+	"github.com/raft/raft/replica/admin"
 	"github.com/raft/raft/replica/certs"
 )
 
@@ -46,35 +46,39 @@ func main() {
 	certificates := flag.String("tls", "", "the `directory` with TLS certificates from \"raftctl certs\", "+
 		"used for member and client connections")
 	shell := flag.Bool("shell", false, "allow \"raftsql shell\", authenticated by the token in RAFT_TOKEN")
+	insecure := flag.Bool("insecure", false, clientport.InsecureUsage)
 	flag.Parse()
 	signal.Ignore(syscall.SIGPIPE) // or a log line ends the process, once the reader of the log has gone
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	listener, err := net.Listen("tcp", *clients)
+	members := strings.Split(cmp.Or(*peers, *address), ",")
+	cfg := replica.Config{Dir: *dir, Address: *address, Peers: members, VerifyEvery: time.Hour, Plaintext: *insecure}
+	if *certificates != "" {
+		var err error
+		if cfg.TLS, err = certs.Load(*certificates); err != nil {
+			log.Fatal(err)
+		}
+	}
+	port, err := clientport.Open(*clients, cfg.TLS, *insecure)
 	if err == nil {
-		members := strings.Split(cmp.Or(*peers, *address), ",")
-		config := replica.Config{Dir: *dir, Address: *address, Peers: members, VerifyEvery: time.Hour}
-		err = run(ctx, config, listener, *certificates, *shell)
+		err = run(ctx, cfg, port, *shell)
 	}
 	if err != nil {
 		log.Fatal(err)
 	}
 }
 
-func run(ctx context.Context, cfg replica.Config, clients net.Listener, certificates string, shell bool) (err error) {
-	scheme := "http"
-	if certificates != "" {
-		if cfg.TLS, err = certs.Load(certificates); err != nil {
-			return err
-		}
-		scheme, clients = "https", tls.NewListener(clients, &tls.Config{GetCertificate: cfg.TLS.GetCertificate}) // clients need no certificates
-	}
+func run(ctx context.Context, cfg replica.Config, port *clientport.Port, shell bool) error {
 	db, err := app.Open(ctx, cfg)
 	if err != nil {
 		return err
 	}
-	server, failed := &http.Server{Handler: handler(db, shell), ReadHeaderTimeout: 5 * time.Second}, make(chan error, 1)
-	go func() { failed <- server.Serve(clients) }()
+	options := admin.Options{Token: port.AdminToken}
+	if shell {
+		options.Shell = db.Shell
+	}
+	failed := make(chan error, 1)
+	go func() { failed <- port.Serve(port.Routes(handler(db), db.Handler(options))) }()
 	archiving, stopArchive := context.WithCancel(context.Background()) // it outlasts the server
 	archived := make(chan error, 1)
 	if *archiveDir == "" {
@@ -82,13 +86,13 @@ func run(ctx context.Context, cfg replica.Config, clients net.Listener, certific
 	} else {
 		go func() { archived <- archive.Run(archiving, db, archive.Dir(*archiveDir), archive.Options{}) }()
 	}
-	log.Printf("to add a job, type: curl -d hello %s://%s/jobs", scheme, clients.Addr())
+	log.Printf("to add a job, type: curl -d hello %s/jobs", port.URL)
 	select {
 	case <-ctx.Done():
 	case <-db.Member().Done():
 	case err = <-failed:
 	}
-	err = errors.Join(err, server.Close())
+	port.Close()
 	stopArchive()
 	if failure := <-archived; failure != context.Canceled { // the last upload may have failed
 		err = errors.Join(err, failure)

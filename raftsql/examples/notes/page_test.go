@@ -2,14 +2,38 @@ package main
 
 import (
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/examples/clientport"
 	"github.com/raft/raft/internal/testing/browser"
 	"github.com/raft/raft/raftsql"
 	"github.com/raft/raft/raftsql/sqltest"
+	"github.com/raft/raft/replica/admin"
 )
+
+func TestPageWorksWithATokenAsPassword(t *testing.T) {
+	browser.Find(t)
+	const token = "a-token-for-clients"
+	t.Setenv("RAFT_TOKEN", "a-token-for-admins")
+	t.Setenv("RAFT_CLIENT_TOKEN", token)
+	db := sqltest.NewCluster(t, 1, raftsql.New(schema)).DB(1)
+	port, err := clientport.Open("127.0.0.1:0", nil, false)
+	require.NoError(t, err)
+	t.Cleanup(port.Close)
+	go func() { _ = port.Serve(port.Routes(site(db), db.Handler(admin.Options{Token: port.AdminToken}))) }()
+
+	// The browser saves the password of a URL, as it does that of its dialog.
+	p := browser.Open(t, strings.Replace(port.URL, "//", "//user:"+token+"@", 1), browser.Window{})
+	p.See("location.href = location.origin + '/?again'")
+	p.Until("location.search === '?again' && document.readyState === 'complete' && !$('empty').hidden")
+	p.Click("note")
+	p.Type("green tea")
+	p.Press("Enter", false)
+	p.Until("$('notes').textContent === 'green tea'")
+}
 
 func TestPageShowsANoteOfAnotherMember(t *testing.T) {
 	browser.Find(t)
