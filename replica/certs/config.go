@@ -32,8 +32,9 @@ func Load(dir string) (*tls.Config, error) {
 }
 
 // Load returns a configuration for mutual TLS, for both ends of a connection. The peer needs a certificate signed by
-// a CA in the file f.CA. A server that is dialed by name must have that name in its certificate; a dialed IP address
-// is not checked against the certificate, because crypto/tls does not pass it to the verification callback.
+// a CA in the file f.CA. A server that is dialed by name must have that name in its certificate. The configuration
+// checks neither a client's names nor a dialed IP address, which crypto/tls does not pass to the verification
+// callback. Package replica checks both; for your own connections, use [IsMember].
 //
 // Each new connection rereads the files, so the certificate and CAs can be replaced without a restart. While the
 // files are corrupt or do not match, the last valid ones stay in use, and an error is logged to log (slog.Default()

@@ -37,10 +37,17 @@ const (
 
 // WaitsFor returns what keeps a new member from taking part, or "".
 func (s *State) WaitsFor() string {
+	why := s.lacks()
 	if s.NeedsRequest() {
-		return s.enrolment.requestAdvice(s.lacks())
+		why = s.enrolment.requestAdvice(why)
 	}
-	return s.lacks()
+	if why == "" {
+		return ""
+	}
+	if refusal := s.world.Contact(s.self()).Refusal; refusal != "" {
+		why += ". This member has refused a connection: " + refusal
+	}
+	return why
 }
 
 // lacks is like WaitsFor, but leaves out a missing request.

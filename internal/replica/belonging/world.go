@@ -78,6 +78,8 @@ type Contact struct {
 	KnownAs string
 	// AnswersAt is the address of the connection, if only the other host has named it, and the known one has failed.
 	AnswersAt string
+	// Refusal is set only for this host. It says why this host has recently refused a certificate of its CA.
+	Refusal string
 }
 
 // Identity says who has answered at an address.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raft/raft/internal/certchain"
 	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/replica/transport"
 )
 
 const (
@@ -65,15 +66,7 @@ func (h *Host) CertificateEnd() time.Time {
 
 // ownCertificate returns the host's certificate with its authorities, or nil.
 func ownCertificate(c *tls.Config) *validity {
-	var own *tls.Certificate
-	switch {
-	case c == nil:
-	case c.GetClientCertificate != nil:
-		defer func() { _ = recover() }() // the callback may need a request from a real handshake
-		own, _ = c.GetClientCertificate(&tls.CertificateRequestInfo{})
-	case len(c.Certificates) > 0:
-		own = &c.Certificates[0]
-	}
+	own := transport.OwnCertificate(c)
 	if own == nil {
 		return nil
 	}
@@ -94,7 +87,7 @@ func authorities(c *tls.Config) *x509.CertPool {
 	if pool := cmp.Or(c.ClientCAs, c.RootCAs); pool != nil || c.GetConfigForClient == nil {
 		return pool
 	}
-	defer func() { _ = recover() }() // as in ownCertificate
+	defer func() { _ = recover() }() // the callback may need a real handshake
 	if current, _ := c.GetConfigForClient(&tls.ClientHelloInfo{}); current != nil {
 		return current.ClientCAs
 	}

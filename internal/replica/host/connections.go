@@ -21,6 +21,7 @@ func (h *Host) connect(l net.Listener) {
 	}
 	connections := h.TransportConfig()
 	connections.Listener, connections.Needs = l, h.needs
+	connections.Roll = h.roll
 	connections.IsLight = h.takesShortcuts
 	connections.Events.Serve = h.serve
 	connections.Events.Failed = h.fail
@@ -31,7 +32,7 @@ func (h *Host) connect(l net.Listener) {
 // may be why others do not reach it.
 func (h *Host) contact(id uint64) belonging.Contact {
 	if id == h.cfg.ID {
-		return belonging.Contact{Trouble: h.listening}
+		return belonging.Contact{Trouble: h.listening, Refusal: h.transport.Refusal()}
 	}
 	return h.transport.Contact(id)
 }
@@ -51,6 +52,44 @@ func (h *Host) needs(id uint64) bool {
 		}
 	}
 	return false
+}
+
+// roll implements transport.Config.Roll.
+func (h *Host) roll() transport.Roll {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	r := transport.Roll{Addresses: map[string]bool{}, Logged: map[uint64]bool{}, Idle: len(h.groups) == 0}
+	for _, address := range h.cfg.Peers {
+		r.Addresses[address] = true
+	}
+	// A Config keeps the initial members, also after their removal or move. So the log has the last word.
+	configure := func(configured map[uint64]string, members *belonging.Membership) {
+		for id, address := range configured {
+			if members.Addresses[id] == "" && members.Removed[id] == "" {
+				r.Addresses[address] = true
+			}
+		}
+	}
+	if r.Idle {
+		configure(h.cfg.Members, &belonging.Membership{})
+	}
+	seen := map[*belonging.Membership]bool{} // most groups share one
+	for _, m := range h.groups {
+		members := m.view.Members
+		configure(m.configured, members)
+		if seen[members] {
+			continue
+		}
+		seen[members] = true
+		configure(h.cfg.Members, members)
+		for id, address := range members.Addresses {
+			r.Addresses[address], r.Logged[id] = true, true
+		}
+		for id := range members.Removed {
+			r.Logged[id] = true
+		}
+	}
+	return r
 }
 
 // named returns the hosts whose addresses the running groups may use. A former member is among them: if it

@@ -80,6 +80,7 @@ func (h *Host) awaitID(ctx context.Context, stop <-chan struct{}, address string
 	if err != nil {
 		return 0, err
 	}
+	defer h.transport.Expect(address)()
 	asking, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {

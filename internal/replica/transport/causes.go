@@ -115,8 +115,9 @@ func isTooOld(err error) bool {
 func remedyOfGreeting(err error) string {
 	var plain tls.RecordHeaderError
 	var remote *net.OpError
+	var strange *strangerError
 	switch {
-	case err == nil, errors.Is(err, wire.ErrRefused), isTooOld(err):
+	case err == nil, errors.Is(err, wire.ErrRefused), isTooOld(err), errors.As(err, &strange):
 		return ""
 	case errors.Is(err, checked.ErrGarbled):
 		return remedyGarbled

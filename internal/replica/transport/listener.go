@@ -85,13 +85,7 @@ func (l *listener) accept(ctx context.Context, failed func(error)) {
 			return
 		case err == nil:
 			pause = minPause
-			l.crew.start(jobConnection, func() {
-				stop := context.AfterFunc(ctx, func() { hangUp(conn) })
-				defer stop()
-				err := l.handle(ctx, conn)
-				hangUp(conn)
-				l.logger.Debug("an incoming connection was closed", "remote", fmt.Sprint(conn.RemoteAddr()), "err", err)
-			})
+			l.crew.start(jobConnection, func() { l.serve(ctx, conn) })
 		case !mayPass(err):
 			failed(fmt.Errorf("replica: Config.Listener accepts no more connections: %w", err))
 			return
@@ -117,26 +111,46 @@ func mayPass(err error) bool {
 	return errors.As(err, &system) || errors.As(err, &passing) && passing.Temporary()
 }
 
-func (l *listener) handle(ctx context.Context, conn net.Conn) error {
+// serve handles an accepted connection, and closes it.
+func (l *listener) serve(ctx context.Context, conn net.Conn) {
+	byProgram := false
+	if l.transport.cfg.TLS != nil {
+		conn = tls.Server(conn, l.transport.serverTLS(&byProgram))
+	}
+	stop := context.AfterFunc(ctx, func() { hangUp(conn) })
+	defer stop()
+	g, err := l.admit(conn, &byProgram)
+	if err == nil {
+		err = l.handle(ctx, conn, g)
+	}
+	hangUp(conn)
+	l.logger.Debug("an incoming connection was closed", "remote", fmt.Sprint(conn.RemoteAddr()), "err", err)
+}
+
+// admit reads the greeting, and refuses a stranger. The handshake of TLS sets byProgram.
+func (l *listener) admit(conn net.Conn, byProgram *bool) (g wire.Greeting, _ error) {
 	if err := conn.SetDeadline(time.Now().Add(wire.GreetTimeout)); err != nil {
-		return err
+		return g, err
 	}
-	var g wire.Greeting
 	if err := wire.ReadGreeting(conn, &g); err != nil {
-		return errors.Join(err, l.notGreeted(conn, err))
+		return g, errors.Join(err, l.notGreeted(conn, err))
 	}
+	if err := l.transport.judgeGreeting(conn, &g, *byProgram); err != nil {
+		return g, l.transport.turnAway(conn, &g, err)
+	}
+	return g, nil
+}
+
+// handle answers a greeting, and serves its purpose.
+func (l *listener) handle(ctx context.Context, conn net.Conn, g wire.Greeting) error {
 	answer, mistaken := l.greeter.Answer(&g)
-	if err := l.transport.dialer.verify.check(conn, g.From); err != nil {
-		answer = wire.Answer{Version: wire.ProtocolVersion, Refused: err.Error()}
-		mistaken = nil
-	} else if g.Purpose == wire.PurposeIdentify && answer.Refused == "" {
+	if g.Purpose == wire.PurposeIdentify && answer.Refused == "" {
 		return wire.WriteGreeting(conn, answer)
-	} else {
-		l.transport.amend(&g, &answer)
-		if l.greeter.MustAskBack(&g) {
-			reply := l.transport.dialer.askBack(ctx, g.Address)
-			defer func() { _ = l.greeter.CheckAnswer(g.From, reply, g.Address) }() // the greeter tells the host, which then ends
-		}
+	}
+	l.transport.amend(&g, &answer)
+	if l.greeter.MustAskBack(&g) {
+		reply := l.transport.dialer.askBack(ctx, g.Address)
+		defer func() { _ = l.greeter.CheckAnswer(g.From, reply, g.Address) }() // the greeter tells the host, which then ends
 	}
 	if answer.Refused != "" {
 		l.transport.refused(&g, &answer, mistaken)

@@ -32,10 +32,65 @@ func verifiesByCallback(c *tls.Config) bool {
 	return c.VerifyPeerCertificate != nil || c.VerifyConnection != nil
 }
 
+// checksIdentities reports whether a server with this configuration leaves the clients' certificates to the program,
+// as with SPIFFE. Another callback may check only for revocation, or be that of package certs.
+func checksIdentities(c *tls.Config) bool {
+	return c.ClientAuth == tls.RequireAnyClientCert && verifiesByCallback(c)
+}
+
+// clientChecksIdentities is like checksIdentities, for the servers' certificates. A client has no ClientAuth, so the
+// configuration that a client would get decides. If GetConfigForClient needs a real handshake, the outer one does.
+func clientChecksIdentities(c *tls.Config) (checks bool) {
+	checks = checksIdentities(c)
+	if c.GetConfigForClient == nil || !verifiesByCallback(c) {
+		return checks
+	}
+	defer func() { _ = recover() }()
+	if chosen, err := c.GetConfigForClient(&tls.ClientHelloInfo{}); err == nil && chosen != nil {
+		return checksIdentities(chosen)
+	}
+	return checks
+}
+
+// OwnCertificate returns the certificate that a client with this configuration presents, or nil if that is not known.
+func OwnCertificate(c *tls.Config) (own *tls.Certificate) {
+	switch {
+	case c == nil:
+	case c.GetClientCertificate != nil:
+		defer func() { _ = recover() }() // the callback may need a request from a real handshake
+		own, _ = c.GetClientCertificate(&tls.CertificateRequestInfo{})
+	case len(c.Certificates) > 0:
+		own = &c.Certificates[0]
+	}
+	if own == nil || len(own.Certificate) == 0 {
+		return nil
+	}
+	return own
+}
+
+// leafOf returns the first certificate of a chain, or nil.
+func leafOf(chain *tls.Certificate) *x509.Certificate {
+	if chain == nil || len(chain.Certificate) == 0 {
+		return nil
+	}
+	leaf, _ := x509.ParseCertificate(chain.Certificate[0])
+	return leaf
+}
+
+// peerCertificate returns the certificate of the other end. It is nil only without TLS: see checkClientAuth.
+func peerCertificate(conn net.Conn) *x509.Certificate {
+	if secured, ok := conn.(*tls.Conn); ok {
+		if certificates := secured.ConnectionState().PeerCertificates; len(certificates) > 0 {
+			return certificates[0]
+		}
+	}
+	return nil
+}
+
 // checkClientAuth returns why a server with this configuration would accept strangers, or "".
 func checkClientAuth(c *tls.Config) string {
 	switch {
-	case c.ClientAuth == tls.RequireAnyClientCert && verifiesByCallback(c):
+	case checksIdentities(c):
 	case c.ClientAuth != tls.RequireAndVerifyClientCert:
 		return "anybody could connect as a member: set ClientAuth to tls.RequireAndVerifyClientCert, " +
 			"or to tls.RequireAnyClientCert with VerifyPeerCertificate"
@@ -46,9 +101,10 @@ func checkClientAuth(c *tls.Config) string {
 	return ""
 }
 
-// serverTLS returns the configuration for incoming connections. It checks the configuration that
-// each of them really gets, and calls `unsafe` with the reason if it refuses one.
-func serverTLS(base *tls.Config, ownAddress string, unsafe func(problem string)) *tls.Config {
+// serverTLS returns the configuration for an incoming connection. It checks the configuration that the connection
+// really gets, and sets byProgram to checksIdentities for that.
+func (t *Transport) serverTLS(byProgram *bool) *tls.Config {
+	base, ownAddress := t.cfg.TLS, t.cfg.Greeter.Self.Address
 	return &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		c := base
 		if base.GetConfigForClient != nil {
@@ -59,9 +115,11 @@ func serverTLS(base *tls.Config, ownAddress string, unsafe func(problem string))
 			c = cmp.Or(chosen, base)
 		}
 		if problem := checkClientAuth(c); problem != "" {
-			unsafe(problem)
+			t.Warn("refusing a connection, because the TLS config returned by GetConfigForClient is not safe: "+
+				"it would accept non-members", "why", problem)
 			return nil, fmt.Errorf("%w: TLS: %s", engine.ErrConfig, problem)
 		}
+		*byProgram = checksIdentities(c)
 		c = c.Clone()
 		c.SessionTicketsDisabled = true // a resumed session skips VerifyPeerCertificate
 		if renewed := renewedCertificate(c, hello, hostOf(ownAddress)); renewed != nil {
@@ -81,11 +139,8 @@ func renewedCertificate(c *tls.Config, hello *tls.ClientHelloInfo, host string) 
 		return nil
 	}
 	namesHost := func(chain tls.Certificate) bool {
-		if len(chain.Certificate) == 0 {
-			return false
-		}
-		leaf, err := x509.ParseCertificate(chain.Certificate[0])
-		return err == nil && certname.Matches(leaf, host)
+		leaf := leafOf(&chain)
+		return leaf != nil && certname.Matches(leaf, host)
 	}
 	renewed, err := c.GetCertificate(hello)
 	if err != nil || renewed == nil {
@@ -117,9 +172,18 @@ func nameOf(address string) string {
 }
 
 // clientTLS returns the configuration for a connection to the host with this name. With InsecureSkipVerify and no
-// callback, only the name goes unchecked: the certificate must still come from the members' authority.
-func clientTLS(base *tls.Config, name string) *tls.Config {
-	c := base.Clone()
+// callback, only the name is left to Transport.judge: the certificate must still come from the members' authority.
+func (d *dialer) clientTLS(name string) *tls.Config {
+	c := d.tls.Clone()
+	if get := c.GetClientCertificate; get != nil {
+		c.GetClientCertificate = func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			own, err := get(request)
+			if err == nil {
+				d.presented.Store(own)
+			}
+			return own, err
+		}
+	}
 	c.ClientSessionCache = nil
 	c.ServerName = cmp.Or(c.ServerName, name)
 	if c.InsecureSkipVerify && !verifiesByCallback(c) {
@@ -148,10 +212,8 @@ func (v verifyMember) check(conn net.Conn, id uint64) (err error) {
 		return nil
 	}
 	err = errors.New("the peer presented no certificate")
-	if secured, ok := conn.(*tls.Conn); ok {
-		if certificates := secured.ConnectionState().PeerCertificates; len(certificates) > 0 {
-			err = v(id, certificates[0])
-		}
+	if cert := peerCertificate(conn); cert != nil {
+		err = v(id, cert)
 	}
 	if err != nil {
 		return fmt.Errorf("the certificate is not that of member %d: %w", id, err)

@@ -27,6 +27,8 @@ type Config struct {
 	Dial         func(ctx context.Context, address string) (net.Conn, error)
 	TLS          *tls.Config
 	VerifyMember func(id uint64, certificate *x509.Certificate) error
+	// Roll returns the members whose certificates count. It is called only with TLS.
+	Roll func() Roll
 	// Usable reports whether this host may connect to an address from a greeting. Dialable reports
 	// whether an address names a host, and not only where to listen.
 	Usable, Dialable func(address string) bool
@@ -73,30 +75,27 @@ type Transport struct {
 	dialer    *dialer
 	crew      crew // all goroutines
 	wrongSums atomic.Uint64
+	refusal   atomic.Pointer[refusal]
 
-	mu     sync.Mutex // guards hosts, closed, warned, identifying, and changes of peers
+	mu     sync.Mutex // guards hosts, closed, warned, identifying, expected, and changes of peers
 	peers  atomic.Pointer[map[wire.Route]*peer]
 	hosts  map[uint64]*otherHost
 	closed bool
 	warned map[string]time.Time // when each warning was last logged
 	// identifying holds the addresses that are being identified. The value is set if a further question waits.
 	identifying map[string]bool
+	expected    []string // the arguments of the running calls of Expect
 }
 
 // New returns a Transport that works until ctx ends. The caller must call Run.
 func New(ctx context.Context, cfg Config) *Transport {
 	t := &Transport{cfg: cfg, ctx: ctx, hosts: map[uint64]*otherHost{}, warned: map[string]time.Time{}, identifying: map[string]bool{}}
-	t.dialer = &dialer{Greeter: cfg.Greeter, tls: cfg.TLS, verify: cfg.VerifyMember, own: cfg.Dial, crew: &t.crew, garbled: t.garbled}
-	cfg.Greeter.Named = t.named
-	l := cfg.Listener
-	if cfg.TLS != nil {
-		l = tls.NewListener(l, serverTLS(cfg.TLS, cfg.Greeter.Self.Address, func(problem string) {
-			t.Warn("refusing a connection, because the TLS config returned by GetConfigForClient is not safe: "+
-				"it would accept non-members", "why", problem)
-		}))
+	t.dialer = &dialer{
+		Greeter: cfg.Greeter, tls: cfg.TLS, verify: cfg.VerifyMember, judge: t.judgeDialed, own: cfg.Dial, crew: &t.crew, garbled: t.garbled,
 	}
+	cfg.Greeter.Named = t.named
 	t.peers.Store(&map[wire.Route]*peer{})
-	t.listener = &listener{Listener: l, transport: t, greeter: cfg.Greeter, logger: cfg.Logger, crew: &t.crew, incoming: map[source]*incoming{}}
+	t.listener = &listener{Listener: cfg.Listener, transport: t, greeter: cfg.Greeter, logger: cfg.Logger, crew: &t.crew, incoming: map[source]*incoming{}}
 	return t
 }
 
