@@ -123,32 +123,12 @@ func (v *view) describe() Status {
 	s.Summary = majority.Summary()
 	s.Advice = append(s.Advice, majority.Advice(v.remedies())...)
 	s.Advice = append(s.Advice, v.adviceAfterOlderCopy(&s)...)
-	aboutStates := len(s.Advice)
-	undecided := noStatePrevails(s.Members) || v.isDisputed()
-	if undecided {
-		s.Advice = append(s.Advice, "The members' states differ, and no majority agrees on one state, so replace no member yet. "+
-			"Check that replica.Digester gives equal states "+
-			"the same bytes. Start any voter that is down, because it may decide. Otherwise look for nondeterminism in the state "+
-			"machine's Apply, and restore a state that you trust. "+beforeFixingApply)
-	}
-	var differing []string
 	for i, m := range s.Members {
-		if m.Differs {
-			differing = append(differing, v.members.name(uint64(m.ID)))
-		}
 		if m.Role == RoleLeader && s.Leader == 0 {
 			s.Members[i].Role = RoleFollower // it is about to step down
 		}
-		if m.State == StateDiverged {
-			s.Level = Critical
-			s.Summary = majority.Summary() + "; the states differ"
-		}
 	}
-	s.Advice = append(s.Advice, v.adviceOnMembers(s.Members, undecided)...)
-	s.noteVersions(v.versionOf)
-	if s.hasMixedVersions() && slices.ContainsFunc(s.Members, func(m Member) bool { return m.State == StateDiverged }) {
-		s.Advice = slices.Insert(s.Advice, aboutStates, changedDigest)
-	}
+	differing := v.noteStates(&s)
 	lacksLeader := s.Leader == 0 && !majority.Electing
 	if lacksLeader || s.Spare < 0 {
 		s.Level = Critical
@@ -163,6 +143,34 @@ func (v *view) describe() Status {
 		s.Advice = append(s.Advice, v.own.Notice+".")
 	}
 	return s
+}
+
+// noteStates adds the advice on the members, their states and their versions. It returns the members whose snapshot bytes differ.
+func (v *view) noteStates(s *Status) (differing []string) {
+	aboutStates := len(s.Advice)
+	undecided := noStatePrevails(s.Members) || v.isDisputed()
+	if undecided {
+		s.Advice = append(s.Advice, "The members' states differ, and no majority agrees on one state, so replace no member yet. "+
+			"Check that replica.Digester gives equal states "+
+			"the same bytes. Start any voter that is down, because it may decide. Otherwise look for nondeterminism in the state "+
+			"machine's Apply, and restore a state that you trust. "+beforeFixingApply)
+	}
+	for _, m := range s.Members {
+		if m.Differs {
+			differing = append(differing, v.members.name(uint64(m.ID)))
+		}
+	}
+	diverged := slices.ContainsFunc(s.Members, func(m Member) bool { return m.State == StateDiverged })
+	if diverged {
+		s.Level = Critical
+		s.Summary += "; the states differ"
+	}
+	s.Advice = append(s.Advice, v.adviceOnMembers(s.Members, undecided)...)
+	s.noteVersions(v.versionOf)
+	if s.hasMixedVersions() && diverged {
+		s.Advice = slices.Insert(s.Advice, aboutStates, changedDigest)
+	}
+	return differing
 }
 
 // adviceAfterOlderCopy includes non-voters, because the copy may be from a time when they voted.
