@@ -24,7 +24,7 @@ const (
 // IsMissing reports whether the cause of an ErrFull is that a restart would not find the host's files.
 func IsMissing(why error) bool { return errors.Is(why, raftlog.ErrMissing) }
 
-// filesMissing returns why this member must not restart, or "". The text has no path, because a probe shows it.
+// filesMissing returns why this member must not restart, or "".
 func (g *Group) filesMissing() string {
 	switch {
 	case IsMissing(g.engine.full):
