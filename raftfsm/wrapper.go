@@ -19,6 +19,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raft/raft/internal/replica/codec"
 	"github.com/raft/raft/replica"
 )
 
@@ -44,8 +45,15 @@ type Command struct {
 // NewCommand returns a command with the given data and the current time.
 func NewCommand(data []byte) Command { return Command{Data: data, Time: time.Now().UnixNano()} }
 
-// MarshalBinary implements encoding.BinaryMarshaler.
+// MarshalBinary implements encoding.BinaryMarshaler. It fails if the result would exceed the limit of a command, 16 MiB.
 func (c Command) MarshalBinary() ([]byte, error) {
+	size := len(c.Data)
+	if !c.Former {
+		size += len(mark) + 8
+	}
+	if err := codec.CheckSize(size); err != nil {
+		return nil, err
+	}
 	if c.Former {
 		return bytes.Clone(c.Data), nil
 	}

@@ -63,6 +63,8 @@ func (c *call) runOnce() (any, error) {
 	result, err = c.Remember(value)
 	if len(result) > maxResult {
 		err = fmt.Errorf("the encoded result is %d bytes, which exceeds the limit of %d", len(result), maxResult)
+	} else if isTooLarge(err) {
+		err = fmt.Errorf("the encoded result is over 16 MiB, which exceeds the limit of %d bytes", maxResult)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("raftsql: the command %q was rolled back, "+

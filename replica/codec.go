@@ -16,7 +16,8 @@ func NewCodec[T any]() (*Codec[T], error) {
 	return &Codec[T]{c}, nil
 }
 
-// Encode returns the encoding of value. It fails if the value would not survive a round trip through Decode.
+// Encode returns the encoding of value. It fails if the value would not survive a round trip through Decode, or if its
+// encoding exceeds the limit of a command, 16 MiB. Decode accepts any size.
 //
 // For example, Encode rejects more than 10,000 levels of nesting, a nil json.RawMessage that is not a struct field,
 // a struct that embeds time.Time and has other fields, and two embedded structs with the same field. It also

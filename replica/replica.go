@@ -10,7 +10,6 @@ import (
 	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
-	"github.com/raft/raft/internal/replica/wire"
 )
 
 // Member is a member of a cluster, or of a group of a Host. M is the type of its state machine, C
@@ -107,9 +106,6 @@ func (m *Member[M, C, R]) encode(command C) ([]byte, error) {
 	data, err := m.typed.Encode(command)
 	if err != nil {
 		return nil, engine.NoEffect(fmt.Errorf("encoding the command: %w", err))
-	}
-	if size := len(data) - wire.TagSize; size > wire.MaxCommand {
-		return nil, engine.NoEffect(fmt.Errorf("the command has %d bytes, more than the limit of %d", size, wire.MaxCommand))
 	}
 	return data, nil
 }

@@ -25,7 +25,7 @@ func measure[C any](b *testing.B, name string, c C, marshal func(C) ([]byte, err
 		})
 	}
 	run("encode", func() { must(codec.Encode(16, c)) })
-	run("encode-plain", func() { behind(16, must(marshal(c))) })
+	run("encode-plain", func() { must(behind(16, must(marshal(c)))) })
 	run("decode", func() { must(codec.Decode(data, true)) })
 	run("decode-plain", func() { must(0, unmarshal(data)) })
 }

@@ -1,31 +1,11 @@
 package codec
 
 import (
-	"encoding"
 	"encoding/json"
 	"reflect"
 	"slices"
 	"strings"
 )
-
-// marshal is json.Marshal for a value that is no pointer. With jsonV2, package json would prefer AppendText to
-// MarshalText, even if the type only embeds it.
-func marshal(v reflect.Value) ([]byte, error) {
-	mayBeText := jsonV2 && v.Kind() != reflect.Interface && !traitsOf(v.Type()).ownV2
-	if v.CanAddr() {
-		v = v.Addr()
-	}
-	value := v.Interface()
-	_, hasJSON := value.(json.Marshaler)
-	own, hasText := value.(encoding.TextMarshaler)
-	if !mayBeText || hasJSON || !hasText {
-		return json.Marshal(value)
-	}
-	text, err := own.MarshalText()
-	var w writer
-	w.string(string(text))
-	return w.out, err
-}
 
 // unmarshal has the result of json.Unmarshal in Go 1.26, whichever Go has built the member.
 //

@@ -1,9 +1,10 @@
-// Package codec turns the commands of package replica into bytes, and back. It gives three
+// Package codec turns the commands of package replica into bytes, and back. It gives four
 // guarantees:
 //
 //   - A command that Encode accepts decodes to the same command (compare.go).
 //   - A decoded time does not depend on the zone of the host (zones.go).
 //   - A strict Decode fails if the sender has used a field that the type lacks (unknown.go, proto.go).
+//   - Refusing an oversized command costs about as much as encoding the largest one (size.go).
 //
 // The bytes are plain JSON, protobuf or the result of MarshalBinary, without a header. Usual JSON is written
 // and read in one pass, by a layout for each type (writer.go, reader.go). Package json does the rest,
@@ -95,9 +96,10 @@ func chooseFormat[C any](typ reflect.Type) (*format[C], error) {
 
 // Encode returns `room` unused bytes, followed by the encoded command. It fails if a strict Decode
 // or CheckEnums would fail, if Decode would return another command, or if a method of the command panics.
+// If the encoding exceeds MaxSize, the error is a *TooLargeError.
 func (c Codec[C]) Encode(room int, command C) ([]byte, error) {
 	if c.format == nil {
-		return behind(room, any(command).([]byte)), nil
+		return behind(room, any(command).([]byte))
 	}
 	return c.format.encode(room, command)
 }
@@ -192,11 +194,14 @@ func (f *format[C]) decodeInSteps(data []byte, strict bool) (C, error) {
 	return c, nil
 }
 
-// behind returns a copy of data, preceded by `room` unused bytes.
-func behind(room int, data []byte) []byte {
+// behind returns a copy of data, preceded by `room` unused bytes. It fails if data is too large.
+func behind(room int, data []byte) ([]byte, error) {
+	if err := CheckSize(len(data)); err != nil {
+		return nil, err
+	}
 	b := make([]byte, room+len(data), room+len(data)+1) // the spare byte shows that no other entry shares the array
 	copy(b[room:], data)
-	return b
+	return b, nil
 }
 
 // binaryFormat uses the methods of the command. target is typ, or the type that it points to.
@@ -204,7 +209,10 @@ func binaryFormat[C any](typ, target reflect.Type) *format[C] {
 	f := &format[C]{binary: true, times: timesIn(target)}
 	f.marshal = func(room int, c C) ([]byte, bool, error) {
 		data, err := any(c).(encoding.BinaryMarshaler).MarshalBinary()
-		return behind(room, data), false, err
+		if err == nil {
+			data, err = behind(room, data)
+		}
+		return data, false, err
 	}
 	f.unmarshal = func(data []byte) (c C, err error) {
 		err = any(&c).(encoding.BinaryUnmarshaler).UnmarshalBinary(data)

@@ -88,7 +88,7 @@ func TestEncodeRefusesUndecodableCommands(t *testing.T) {
 		"interface":             {try(of(errors.New("no"))), "no member could decode it"},
 		"NaN in JSON":           {try(of(math.NaN())), "command.V cannot be encoded"},
 		"cycle":                 {try(loop), "contains itself"},
-		"cycle in any":          {try(inside), "cycle"},
+		"cycle in any":          {try(inside), "contains itself"},
 		"cycle of messages":     {try(circle), "contains itself"},
 		"deep message":          {try(nested(5000)), "no member could decode it"},
 		"text in a message":     {try(wrapperspb.String("\xff")), "invalid UTF-8"},

@@ -70,14 +70,14 @@ func (p *plan[C]) write(room int, c C) (data []byte, safe bool, err error) {
 	defer p.release(s)
 	w := &s.writer
 	*s.command = c
-	*w = writer{out: w.out[:0]}
-	if bad := w.value(reflect.ValueOf(s.command).Elem(), p.root); bad != nil {
-		return nil, false, bad
+	if bad := w.command(reflect.ValueOf(s.command).Elem(), p.root); bad != nil {
+		return nil, false, bad.refusal()
 	}
 	if p.limited && w.zeros && mayHideZeros(w.out) {
 		w.out = append(w.out, exactMark)
 	}
-	return behind(room, w.out), !w.unsure, nil
+	data, err = behind(room, w.out)
+	return data, !w.unsure, err
 }
 
 func (p *plan[C]) read(data []byte) (c C, ok bool) {

@@ -62,7 +62,7 @@ func (s *layouts) of(t reflect.Type) *layout {
 	}
 	l := &layout{typ: t}
 	s.known[t] = l
-	switch kind := t.Kind(); {
+	switch {
 	case t == timeType:
 		l.form = formTime
 		s.times = max(s.times, standardTimes)
@@ -75,6 +75,15 @@ func (s *layouts) of(t reflect.Type) *layout {
 		s.times = max(s.times, timesIn(t))
 		p := reflect.PointerTo(t)
 		l.fromText = t.Name() != "" && implements[encoding.TextUnmarshaler](p) && !implements[json.Unmarshaler](p) && timesIn(t) == noTimes
+	default:
+		s.byKind(l)
+	}
+	return l
+}
+
+// byKind completes the layout of a type without regard to its methods.
+func (s *layouts) byKind(l *layout) {
+	switch t, kind := l.typ, l.typ.Kind(); {
 	case isScalar(kind) && kind != reflect.Complex64 && kind != reflect.Complex128:
 		l.form = formScalar
 	case kind == reflect.Pointer:
@@ -114,7 +123,6 @@ func (s *layouts) of(t reflect.Type) *layout {
 			l.byName[f.name] = f.layout
 		}
 	}
-	return l
 }
 
 // holdsCustom reports whether the zero value of t contains a value with its own encoding.

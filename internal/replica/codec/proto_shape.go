@@ -15,7 +15,8 @@ type shape struct {
 	// holders and oneofs are the places that can hold messages.
 	holders    []protoreflect.FieldDescriptor
 	oneofs     []protoreflect.OneofDescriptor
-	inner      []*shape // by the index of a field
+	scalars    []protoreflect.FieldDescriptor // the lists and maps that hold no messages
+	inner      []*shape                       // by the index of a field
 	extensible bool
 }
 
@@ -45,6 +46,9 @@ func shapeOf(d protoreflect.MessageDescriptor, known map[protoreflect.MessageDes
 		s.inner = append(s.inner, field.inner)
 		switch oneof := f.ContainingOneof(); {
 		case !holdsMessages(f):
+			if f.IsList() || f.IsMap() {
+				s.scalars = append(s.scalars, f)
+			}
 		case oneof == nil:
 			s.holders = append(s.holders, f)
 		case !slices.Contains(s.oneofs, oneof):
@@ -105,18 +109,25 @@ func (s *shape) knows(data []byte, depth int) bool {
 }
 
 // isClean is like knows, for a message that is not encoded yet. Its bytes would not do: a cycle has none, and
-// SetUnknown can hide a field under a known number.
-func (s *shape) isClean(m protoreflect.Message, depth int) bool {
+// SetUnknown can hide a field under a known number. It also stops if `found` becomes too large.
+func (s *shape) isClean(m protoreflect.Message, depth int, found *tally) bool {
 	if m.Descriptor() != s.of || s.extensible || depth >= safeDepth || len(m.GetUnknown()) > 0 {
 		return false
 	}
+	found.addMessage(depth)
+	for _, f := range s.scalars {
+		found.addScalars(m, f)
+	}
+	if found.isTooLarge() {
+		return false
+	}
 	for _, f := range s.holders {
-		if m.Has(f) && !s.inner[f.Index()].areClean(f, m.Get(f), depth+1) {
+		if m.Has(f) && !s.inner[f.Index()].areClean(f, m.Get(f), depth+1, found) {
 			return false
 		}
 	}
 	for _, oneof := range s.oneofs {
-		if f := m.WhichOneof(oneof); f != nil && f.Message() != nil && !s.inner[f.Index()].areClean(f, m.Get(f), depth+1) {
+		if f := m.WhichOneof(oneof); f != nil && f.Message() != nil && !s.inner[f.Index()].areClean(f, m.Get(f), depth+1, found) {
 			return false
 		}
 	}
@@ -124,26 +135,29 @@ func (s *shape) isClean(m protoreflect.Message, depth int) bool {
 }
 
 // areClean calls isClean for the messages in a field.
-func (s *shape) areClean(f protoreflect.FieldDescriptor, v protoreflect.Value, depth int) bool {
+func (s *shape) areClean(f protoreflect.FieldDescriptor, v protoreflect.Value, depth int, found *tally) bool {
 	switch {
 	case f.IsMap():
-		return s.inner[f.MapValue().Index()].hasCleanValues(v.Map(), depth)
+		return s.inner[f.MapValue().Index()].hasCleanValues(v.Map(), depth, found)
 	case !f.IsList():
-		return s.isClean(v.Message(), depth)
+		return s.isClean(v.Message(), depth, found)
 	}
 	for i, list := 0, v.List(); i < list.Len(); i++ {
-		if !s.isClean(list.Get(i).Message(), depth) {
+		if !s.isClean(list.Get(i).Message(), depth, found) {
 			return false
 		}
 	}
 	return true
 }
 
-func (s *shape) hasCleanValues(m protoreflect.Map, depth int) bool {
+func (s *shape) hasCleanValues(m protoreflect.Map, depth int, found *tally) bool {
+	inner, clean := *found, true // a copy, so that found stays on the stack for messages without maps
 	for _, value := range m.Range {
-		if !s.isClean(value.Message(), depth) {
-			return false
+		inner.size += entrySize
+		if clean = s.isClean(value.Message(), depth, &inner); !clean {
+			break
 		}
 	}
-	return true
+	*found = inner
+	return clean
 }

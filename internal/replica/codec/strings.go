@@ -37,7 +37,10 @@ func skipOrdinary(s string) string {
 }
 
 // string writes s with the escapes of json.Marshal.
-func (w *writer) string(s string) {
+func (w *writer) string(s string) *fault {
+	if bad := w.reserve(len(s)); bad != nil {
+		return bad
+	}
 	w.zeros = w.zeros || s == "0" || strings.HasSuffix(s, `"0`)
 	out := append(w.out, '"')
 	for rest := skipOrdinary(s); rest != ""; rest = skipOrdinary(rest) {
@@ -50,11 +53,18 @@ func (w *writer) string(s string) {
 			w.unsure = w.unsure || invalid
 			out = appendEscape(append(out, s[:len(s)-len(rest)]...), c)
 			s = rest[size:]
+			if len(out)+len(s) > MaxSize {
+				return tooLarge(len(out) + len(s))
+			}
 		}
 		rest = rest[size:]
 	}
 	w.out = append(append(out, s...), '"')
+	return nil
 }
+
+// longestEscape is the most bytes that one byte of a string becomes.
+const longestEscape = len(`\u003c`)
 
 func appendEscape(out []byte, c rune) []byte {
 	if i := strings.IndexRune(escapedBytes, c); i >= 0 {

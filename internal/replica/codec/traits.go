@@ -32,6 +32,8 @@ type traits struct {
 	jsonFields func() []field
 	// ownV2 is set if package json encodes the type, and decodes it by its method UnmarshalJSONFrom.
 	ownV2 bool
+	// hasMarshalTo is set if the type has the method MarshalJSONTo.
+	hasMarshalTo bool
 	// marshal calls the type's own encoding. It is nil if there is none.
 	marshal marshalFunc
 	// equal is the type's own idea of equality, or nil.
@@ -64,6 +66,7 @@ func traitsOf(t reflect.Type) *traits {
 	if marshalsItself(t) || unmarshalsItself(t) {
 		_, tr.ownV2 = reflect.PointerTo(t).MethodByName("UnmarshalJSONFrom")
 	}
+	_, tr.hasMarshalTo = reflect.PointerTo(t).MethodByName("MarshalJSONTo")
 	switch p := reflect.PointerTo(t); {
 	case t == timeType: // its Equal ignores the offset
 	case implements[json.Marshaler](p):

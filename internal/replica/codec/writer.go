@@ -5,6 +5,7 @@ import (
 	"encoding"
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
 	"math"
 	"reflect"
 	"slices"
@@ -19,6 +20,7 @@ import (
 //     field can tell whether the sender has used it.
 //   - It keeps the text of a json.RawMessage.
 //   - It notes whether it has written anything that may not arrive.
+//   - It stops at MaxSize.
 type writer struct {
 	out   []byte
 	depth int
@@ -26,14 +28,33 @@ type writer struct {
 	unsure bool
 	// zeros is set if mayHideZeros may hold for out. Most commands are spared that search.
 	zeros bool
+	pass  pass
+	// spent is the sum of the calls of spend.
+	spent  int64
+	capped capped // for ownJSON, which then allocates none
 }
+
+// pass is the purpose for which a writer walks through a command. Most commands need only the first.
+type pass uint8
+
+const (
+	// attempt writes the command, unless that takes costly work: see spend.
+	attempt pass = iota
+	// final writes a command whose draft fits.
+	final
+	// draft only shows whether the command may fit. It sorts no keys, and does not call markIgnored.
+	draft
+	// plainDraft is the draft of a part that package json will write, so it has the fields that are zero.
+	plainDraft
+)
 
 const (
 	// safeDepth is a depth of nesting that is far below the limits of the decoders.
 	safeDepth = 1000
-	// maxDepth and maxBytes stop the writer in a cycle. No command that exceeds one could be used.
+	// maxDepth stops the writer in a cycle. No command that exceeds it could be used.
 	maxDepth = 50_000
-	maxBytes = 64 << 20
+	// maxSpent limits the costly work of an attempt, in bytes.
+	maxSpent = 256 << 10
 )
 
 // unusedMark stands between a name and its colon if the field is zero. It is white space, so
@@ -47,16 +68,46 @@ const exactMark = ' '
 
 func tooDeep() *fault { return faultf("is nested too deeply or contains itself: flatten it") }
 
+// command writes a whole command in place of the former one.
+func (w *writer) command(v reflect.Value, l *layout) *fault {
+	write := func(p pass) *fault {
+		*w = writer{out: w.out[:0], pass: p}
+		return w.value(v, l)
+	}
+	bad := write(attempt)
+	if bad == nil || bad.err != errNeedsDraft {
+		return bad
+	}
+	if bad := write(draft); bad != nil {
+		return bad
+	}
+	return write(final)
+}
+
+// reserve fails if the command is too large with n more bytes.
+func (w *writer) reserve(n int) *fault {
+	if n > MaxSize-len(w.out) {
+		return tooLarge(len(w.out) + n)
+	}
+	return nil
+}
+
+// spend announces work on n bytes that costs far more than writing them, such as sorting a map. Much of it is done
+// only for a command whose draft fits.
+func (w *writer) spend(n int64) *fault {
+	if w.spent += n; w.spent > maxSpent && w.pass == attempt {
+		return &fault{err: errNeedsDraft}
+	}
+	return nil
+}
+
 func (w *writer) value(v reflect.Value, l *layout) *fault {
+	if len(w.out) > MaxSize {
+		return tooLarge(len(w.out))
+	}
 	switch l.form {
 	case formOpaque:
-		w.unsure = true
-		start := len(w.out)
-		bad := w.delegate(v)
-		if bad == nil && l.custom {
-			w.out = append(w.out[:start], markIgnored(w.out[start:], l)...)
-		}
-		return bad
+		return w.opaque(v, l)
 	case formScalar:
 		return w.scalar(v)
 	case formTime:
@@ -69,11 +120,8 @@ func (w *writer) value(v reflect.Value, l *layout) *fault {
 			return nil
 		}
 	}
-	switch {
-	case w.depth > maxDepth:
+	if w.depth > maxDepth {
 		return tooDeep()
-	case len(w.out) > maxBytes:
-		return faultf("exceeds the encoded size limit of %d bytes: the command is too large or contains itself", maxBytes)
 	}
 	w.unsure = w.unsure || l.lossy || w.depth > safeDepth
 	w.depth++
@@ -85,6 +133,9 @@ func (w *writer) value(v reflect.Value, l *layout) *fault {
 func (w *writer) container(v reflect.Value, l *layout) *fault {
 	switch l.form {
 	case formBytes:
+		if bad := w.reserve(base64.StdEncoding.EncodedLen(v.Len())); bad != nil {
+			return bad
+		}
 		w.out = append(base64.StdEncoding.AppendEncode(append(w.out, '"'), v.Bytes()), '"')
 		return nil
 	case formPointer:
@@ -117,21 +168,10 @@ func (w *writer) close(bracket byte) {
 	w.out = append(w.out, bracket)
 }
 
-// delegate lets package json write the value.
-func (w *writer) delegate(v reflect.Value) *fault {
-	data, err := marshal(v)
-	if err != nil {
-		return faultf("cannot be encoded: %w", err)
-	}
-	w.out = append(w.out, data...)
-	w.zeros = true
-	return nil
-}
-
 func (w *writer) scalar(v reflect.Value) *fault {
 	switch {
 	case v.Kind() == reflect.String:
-		w.string(v.String())
+		return w.string(v.String())
 	case v.Kind() == reflect.Bool:
 		w.out = strconv.AppendBool(w.out, v.Bool())
 	case v.CanInt():
@@ -142,7 +182,7 @@ func (w *writer) scalar(v reflect.Value) *fault {
 		size := math.Abs(v.Float())
 		plainDecimal := size == 0 || size > 1e-5 && size < 1e20
 		if !plainDecimal {
-			return w.delegate(v) // needs an exponent, or is not finite
+			return w.marshal(receiverOf(v)) // needs an exponent, or is not finite
 		}
 		w.out = strconv.AppendFloat(w.out, v.Float(), 'f', -1, v.Type().Bits())
 	}
@@ -162,14 +202,21 @@ func (w *writer) time(v reflect.Value) *fault {
 }
 
 func (w *writer) raw(v reflect.Value) *fault {
+	if w.pass == plainDraft {
+		return w.delegate(v)
+	}
 	text := v.Bytes()
 	if text == nil {
 		return faultf("is nil, but would be decoded as the JSON text null: leave it out, or pass null")
 	}
+	trimmed := bytes.TrimSpace(text)
+	if bad := w.reserve(len(trimmed)); bad != nil {
+		return bad
+	}
 	if !json.Valid(text) {
 		return w.delegate(v) // explains what is wrong
 	}
-	w.out = append(w.out, bytes.TrimSpace(text)...)
+	w.out = append(w.out, trimmed...)
 	w.zeros = true
 	// The number of brackets limits the depth.
 	w.unsure = w.unsure || bytes.Count(text, []byte("["))+bytes.Count(text, []byte("{")) > safeDepth
@@ -177,9 +224,16 @@ func (w *writer) raw(v reflect.Value) *fault {
 }
 
 func (w *writer) entries(m reflect.Value, l *layout) *fault {
+	if w.pass >= draft {
+		return w.unsortedEntries(m, l)
+	}
 	type named struct {
 		name  string
 		value reflect.Value
+	}
+	const sizeOfNamed = 40
+	if bad := w.spend(int64(m.Len()) * int64(sizeOfNamed+l.elem.typ.Size())); bad != nil {
+		return bad
 	}
 	all := make([]named, 0, 8) // on the stack
 	all = slices.Grow(all, m.Len())
@@ -190,9 +244,9 @@ func (w *writer) entries(m reflect.Value, l *layout) *fault {
 	}
 	for i := m.MapRange(); i.Next(); {
 		key.SetIterKey(i)
-		name, err := keyName(key)
-		if err != nil {
-			return faultf("has a key that cannot be encoded: %w", err)
+		name, bad := w.name(key)
+		if bad != nil {
+			return bad
 		}
 		e := named{name: name}
 		if values.IsValid() {
@@ -206,15 +260,60 @@ func (w *writer) entries(m reflect.Value, l *layout) *fault {
 	slices.SortFunc(all, func(a, b named) int { return strings.Compare(a.name, b.name) })
 	w.out = append(w.out, '{')
 	for _, e := range all {
-		w.string(e.name)
-		w.out = append(w.out, ':')
-		if bad := w.value(e.value, l.elem); bad != nil {
-			return bad.inElement(strconv.Quote(e.name))
+		if bad := w.entry(e.name, e.value, l.elem); bad != nil {
+			return bad
 		}
-		w.out = append(w.out, ',')
 	}
 	w.close('}')
 	return nil
+}
+
+// unsortedEntries needs memory for only one entry at a time.
+func (w *writer) unsortedEntries(m reflect.Value, l *layout) *fault {
+	key := reflect.New(l.key.typ).Elem()
+	var value reflect.Value
+	if l.values != nil {
+		value = reflect.New(l.elem.typ).Elem()
+	}
+	w.out = append(w.out, '{')
+	for i := m.MapRange(); i.Next(); {
+		key.SetIterKey(i)
+		if l.values != nil {
+			value.SetIterValue(i)
+		} else {
+			value = i.Value()
+		}
+		name, bad := w.name(key)
+		if bad == nil {
+			bad = w.entry(name, value, l.elem)
+		}
+		if bad != nil {
+			return bad
+		}
+	}
+	w.close('}')
+	return nil
+}
+
+func (w *writer) entry(name string, value reflect.Value, l *layout) *fault {
+	if bad := w.string(name); bad != nil {
+		return bad
+	}
+	w.out = append(w.out, ':')
+	if bad := w.value(value, l); bad != nil {
+		return bad.inElement(fmt.Sprintf("%.40q", name))
+	}
+	w.out = append(w.out, ',')
+	return nil
+}
+
+// name returns the name for the key of a map.
+func (w *writer) name(key reflect.Value) (string, *fault) {
+	name, err := keyName(key)
+	if err != nil {
+		return "", faultf("has a key that cannot be encoded: %w", err)
+	}
+	return name, w.spend(int64(len(name)))
 }
 
 func keyName(key reflect.Value) (string, error) {
@@ -238,7 +337,7 @@ func (w *writer) fields(s reflect.Value, l *layout) *fault {
 	w.out = append(w.out, '{')
 	for i := range l.fields {
 		f := &l.fields[i]
-		if f.simple {
+		if f.simple && w.pass != plainDraft {
 			if v := s.Field(f.index[0]); !isBlank(v, f.layout) {
 				w.out = append(w.out, f.head...)
 				if bad := w.scalar(v); bad != nil {
@@ -252,10 +351,10 @@ func (w *writer) fields(s reflect.Value, l *layout) *fault {
 		if !ok {
 			continue
 		}
-		unused := isBlank(v, f.layout)
+		unused := w.pass != plainDraft && isBlank(v, f.layout)
 		omitted := (f.omitEmpty || f.omitZero) && f.omits(v)
 		switch {
-		case f.anchor && !usesPointer(s, l, f.pointer):
+		case f.anchor && w.pass != plainDraft && !usesPointer(s, l, f.pointer):
 			unused = false
 		case omitted:
 			w.unsure = w.unsure || f.omitZero && !unused // by the type's own IsZero
@@ -294,8 +393,7 @@ func (w *writer) field(v reflect.Value, f *field) *fault {
 	}
 	text := string(w.out[start:])
 	w.out = w.out[:start]
-	w.string(text)
-	return nil
+	return w.string(text)
 }
 
 // usesPointer reports whether the struct s uses a field behind this embedded pointer.
