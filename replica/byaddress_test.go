@@ -3,7 +3,9 @@
 package replica_test
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -180,6 +182,44 @@ func TestHostReplaceByAddress(t *testing.T) {
 		h.close(2)
 		h.addEach(2, 4, 2)
 	})
+}
+
+func TestNewAddressHasALimit(t *testing.T) {
+	for _, size := range []int{1025, 20 << 20} {
+		long := strings.Repeat("a", size)
+		refusal := fmt.Sprintf("has %d bytes, more than the limit of 1024", size)
+		requireRefused := func(t *testing.T, err, kind error, entrance string) {
+			require.ErrorIs(t, err, kind, entrance)
+			require.ErrorContains(t, err, refusal, entrance)
+			require.Less(t, len(err.Error()), 400, entrance)
+		}
+		runInBubble(t, fmt.Sprint("calls/", size), func(t *testing.T) {
+			m, ctx := newCluster(t, 3).Member(1), within(t, time.Minute)
+			h := newHosts(t, 3)
+			h.startEach(1, 1, 2, 3)
+			for name, err := range map[string]error{
+				"Add": m.Add(ctx, 4, long), "Replace": m.Replace(ctx, 3, 4, long), "Move": m.Move(ctx, 3, long),
+				"Add without an id": m.Add(ctx, 0, long), "Replace without an id": m.Replace(ctx, 3, 0, long),
+				"Host.Replace": h.hosts[1].Replace(ctx, 3, 4, long), "the same without an id": h.hosts[1].Replace(ctx, 3, 0, long),
+			} {
+				requireRefused(t, err, replica.ErrNoEffect, name)
+			}
+			require.NoError(t, m.Move(ctx, 3, long[:1024]))
+		})
+		dial := func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }
+		for name, cfg := range map[string]replica.Config{
+			"Members": {ID: 1, Members: map[uint64]string{1: "a", 2: long}, Dial: dial},
+			"Address": {Address: long, Join: true, Dial: dial},
+			"Peers":   {Address: "a", Peers: []string{"a", long}, Dial: dial},
+			"for TCP": {ID: 1, Members: map[uint64]string{1: long}},
+			"Listen":  {ID: 1, Members: map[uint64]string{1: "127.0.0.1:0"}, Listen: long},
+		} {
+			cfg.Dir, cfg.Plaintext = t.TempDir(), true
+			cfg.Listen = cmp.Or(cfg.Listen, "127.0.0.1:0")
+			_, err := replica.Open(t.Context(), cfg, Counters{})
+			requireRefused(t, err, replica.ErrConfig, name)
+		}
+	}
 }
 
 // hasRoles waits until the members on these servers see exactly these roles.

@@ -45,6 +45,17 @@ func TestChangesByAddressAndByID(t *testing.T) {
 	})
 }
 
+func TestChangesRefuseALongAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		on := newCluster(t).on(2)
+		for route, fields := range map[string]string{"add": `"id": "4"`, "replace": `"member": "3"`, "move": `"member": "3"`} {
+			change := fmt.Sprintf(`{%s, "address": %q}`, fields, strings.Repeat("a", 1025))
+			e := decode[admin.Error](t, on.send(http.MethodPost, route, change), http.StatusConflict)
+			require.Contains(t, e.Message, "has 1025 bytes, more than the limit of 1024", route)
+		}
+	})
+}
+
 func TestChangesNeedNoID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)

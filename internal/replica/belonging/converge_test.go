@@ -140,6 +140,22 @@ func TestLeaderWaitsWhileItHearsTwoMembersWithOneAddress(t *testing.T) {
 	assert.Equal(t, "1@a:1 2@a:3 4@a:2", w.roster())
 }
 
+func TestLongAddressIsNeitherRequestedNorGranted(t *testing.T) {
+	for size, want := range map[int]bool{MaxAddress: true, MaxAddress + 1: false} {
+		address := strings.Repeat("a", size)
+		w := newTestWorld(t)
+		w.restart(Entrance{Members: map[uint64]string{1: address}, Peers: []string{"a:2", "a:3", address}}, 1, 2, 3)
+		assert.Equal(t, want, w.misplaced, "from the Config")
+
+		w.leader = Leader{ID: 1, IsSelf: true}
+		for _, id := range []uint64{2, 5} {
+			request := w.frame(id, wire.FrameAddMe, w.Cluster())
+			request.Frame.Remote.Address = address
+			assert.Equal(t, want, strings.Contains(kinds(w.Handle(request)), "Wake"), "from the greeting of host %d", id)
+		}
+	}
+}
+
 func TestLeaderLimitsOnlyNewRequestsOfStrangers(t *testing.T) {
 	w := worldIn(t, Member)
 	takes := func(id uint64, address string) bool {

@@ -189,6 +189,14 @@ func (m *Membership) ReplacedIn(later *Membership) []uint64 {
 	})
 }
 
+// MaxAddress limits the bytes of an address that enters the log.
+const MaxAddress = 1 << 10
+
+// Fits reports whether an address is short enough for the log. A member may keep a longer one that 0.14 has logged.
+func (m *Membership) Fits(address string) bool {
+	return len(address) <= MaxAddress || len(membersAt(m.Addresses, address)) > 0
+}
+
 // Candidate returns the ChangeDetails for adding a learner that becomes a voter when it has caught
 // up. If `former` is not 0, the new voter replaces the member with that id.
 func Candidate(id uint64, address string, former uint64) ChangeDetails {

@@ -74,7 +74,7 @@ func (s *State) isMisplaced() bool {
 	own := s.configured[s.self()]
 	logged := m.Addresses[s.self()]
 	switch {
-	case logged == "" || own == "" || logged == own || !s.world.Dialable(own):
+	case logged == "" || own == "" || logged == own || !s.mayList(own):
 		return false
 	case s.peers != nil && slices.Contains(s.peers.list, own):
 		return logged != s.peers.destination
@@ -82,6 +82,11 @@ func (s *State) isMisplaced() bool {
 	onlyVoter := slices.Equal(m.Conf.GetVoters(), []uint64{s.self()})
 	predatesRecovery := s.recovery != nil && s.recovery.address == logged
 	return onlyVoter && (!s.world.Dialable(logged) || predatesRecovery)
+}
+
+// mayList reports whether the log may get an address from a Config or a greeting.
+func (s *State) mayList(address string) bool {
+	return s.world.Dialable(address) && s.world.Members().Fits(address)
 }
 
 // askToMove is called at each tick.

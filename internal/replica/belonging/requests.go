@@ -107,7 +107,7 @@ func (s *State) mayRequest(f *wire.Frame) bool {
 	switch {
 	case !s.world.Leader().IsSelf || f.Cluster != s.cluster:
 		return false
-	case !s.world.Dialable(f.Remote.Address) || m.isSpent(f.From):
+	case !s.mayList(f.Remote.Address) || m.isSpent(f.From):
 		return false
 	case m.knows(f.From):
 		if moved := m.Addresses[f.From] != f.Remote.Address; !moved {

@@ -135,6 +135,9 @@ func (c *Config) checkMembers(members map[uint64]string) string {
 // log needs this check. A member with a log reads the members from there, so an outdated Config
 // does no harm.
 func (c *Config) checkFounders(members map[uint64]string, join bool) string {
+	if problem := c.checkLengths(members); problem != "" {
+		return problem
+	}
 	owner := map[string]uint64{}
 	for _, id := range slices.Sorted(maps.Keys(members)) {
 		address := members[id]

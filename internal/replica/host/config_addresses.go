@@ -4,8 +4,11 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/raft/raft/internal/replica/belonging"
 )
 
 // Founders compare their addresses letter for letter, also with those of earlier versions, and logs
@@ -81,6 +84,33 @@ func (c *Config) checkAddress(address string) string {
 	return ""
 }
 
+// checkLength returns a problem if an address is too long to enter the log, or "".
+func checkLength(address string) string {
+	if len(address) <= belonging.MaxAddress {
+		return ""
+	}
+	return fmt.Sprintf("the address that begins with %.40q has %d bytes, more than the limit of %d: use a shorter one, "+
+		"which Config.Dial can look up", address, len(address), belonging.MaxAddress)
+}
+
+// checkLengths is checkLength for the addresses with which a member without a log begins.
+func (c *Config) checkLengths(members map[uint64]string) string {
+	if problem := checkLength(c.Address); problem != "" {
+		return "Address: " + problem
+	}
+	for _, address := range c.Peers {
+		if problem := checkLength(address); problem != "" {
+			return "Peers: " + problem
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(members)) {
+		if problem := checkLength(members[id]); problem != "" {
+			return fmt.Sprintf("Members: member %d: %s", id, problem)
+		}
+	}
+	return ""
+}
+
 // checkPort returns what is wrong with a TCP address, or "".
 func (c *Config) checkPort(address string) string {
 	if problem := checkForm(address); problem != "" {
@@ -94,6 +124,9 @@ func (c *Config) checkPort(address string) string {
 
 // checkForm returns why an address is not host:port, and how to write it; or "".
 func checkForm(address string) string {
+	if problem := checkLength(address); problem != "" {
+		return problem
+	}
 	_, port, err := net.SplitHostPort(address)
 	if err == nil {
 		if _, err := net.LookupPort("tcp", port); err == nil {

@@ -1,18 +1,22 @@
 package host
 
 import (
+	"context"
 	"io"
 	"log/slog"
 	"net"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/raftpb"
 )
 
 // openAlone opens a host that is the only member of its groups.
@@ -127,4 +131,34 @@ func TestSnapshotTransferEndsWithMember(t *testing.T) {
 
 func TestListeningPassesAddressesOfConfigDial(t *testing.T) {
 	require.Empty(t, Listening(t.Context(), map[uint64]string{1: "", 2: "first", 3: "/run/member.sock"}))
+}
+
+func TestLongAddressThatIsStoredStaysValid(t *testing.T) {
+	long := strings.Repeat("a", belonging.MaxAddress+1)
+	dir := t.TempDir()
+	open := func(address string) *Host {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+		dial := func(context.Context, string) (net.Conn, error) { return nil, io.EOF }
+		h, err := Open(Config{ID: 1, Dir: dir, Members: map[uint64]string{1: address}, Listener: l, Dial: dial, Plaintext: true,
+			Logger: slog.New(slog.DiscardHandler)}, true)
+		require.NoError(t, err)
+		return h
+	}
+	h := open("short")
+	require.NoError(t, h.Bootstrap(t.Context()))
+	m, _ := startAndCount(t, h, 1)
+	unchecked := belonging.ChangeDetails{Addresses: map[uint64]string{1: long}} // as Move of 0.14 proposes it
+	require.NoError(t, m.change(t.Context(), raftpb.ConfChangeUpdateNode, 1, unchecked, false))
+	h.End()
+
+	h = open(long)
+	defer h.End()
+	m, count := startAndCount(t, h, 1)
+	require.EqualValues(t, 2, count)
+	require.NoError(t, m.Add(t.Context(), 1, long, ChangeOptions{}), "as for a change of its role")
+	require.ErrorContains(t, m.Move(t.Context(), 1, long+"b"), "more than the limit")
+	_, err := h.Start(t.Context(), Group{ID: 2}, typed(&sum{}), func(*Member) {})
+	require.ErrorContains(t, err, "more than the limit", "a new group")
+	require.NoError(t, m.Move(t.Context(), 1, "short"))
 }

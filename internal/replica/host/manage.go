@@ -269,11 +269,23 @@ func (m *Member) usable(id uint64, address string) (string, error) {
 	if id == 0 {
 		return "", engine.NoEffect(errors.New("0 is not a valid member id"))
 	}
+	if err := m.requireFit(address); err != nil {
+		return "", err
+	}
 	address, err := m.host.usable(fmt.Sprintf("member %d", id), address)
 	if err == nil {
 		m.host.warnOfAddresses(map[uint64]string{id: address})
 	}
 	return address, err
+}
+
+// requireFit refuses an address that is too long for the log.
+func (m *Member) requireFit(address string) error {
+	address = m.host.cfg.trimmed(address)
+	if v, _ := m.now(); !v.Members.Fits(address) {
+		return engine.NoEffect(errors.New(checkLength(address)))
+	}
+	return nil
 }
 
 // usable returns the address as it goes into the log, or an error that calls its member `who`.

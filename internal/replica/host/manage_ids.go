@@ -19,6 +19,9 @@ const strayTicks = 2 * engine.ElectionTicks
 
 // idAt returns the id of the host at an address, once that is not `former`. Its errors match ErrNoEffect.
 func (m *Member) idAt(ctx context.Context, address string, former uint64) (uint64, error) {
+	if err := m.requireFit(address); err != nil {
+		return 0, err
+	}
 	id, err := m.host.awaitID(ctx, m.ended, address, former)
 	if err == nil {
 		return id, nil

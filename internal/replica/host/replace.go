@@ -73,6 +73,9 @@ func (m *Member) replaceIfMember(ctx context.Context, former uint64, newID func(
 		}
 		return nil
 	}
+	if err := m.requireFit(address); err != nil {
+		return err
+	}
 	id, err := newID()
 	if err != nil {
 		return err
