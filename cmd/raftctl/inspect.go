@@ -139,10 +139,16 @@ func newStored(machine, path string, g replica.GroupStatus) *stored {
 }
 
 func readReport(path string) (logs []*stored, _ error) {
-	text, err := textfile.Read(path, textfile.Large)
-	if errors.Is(err, textfile.ErrNotText) || errors.Is(err, textfile.ErrTooLarge) {
-		return nil, fmt.Errorf("%w. If it is a backup, check it with \"raftctl backup --check\"", err)
+	f, err := textfile.Open(path)
+	if err != nil {
+		return nil, err
 	}
+	defer f.Close()
+	if !f.MayBeginWith("[") {
+		return nil, fmt.Errorf("%s is neither a directory nor output of \"raftctl inspect --json\". If it is a backup, "+
+			"check it with \"raftctl backup --check\"", path)
+	}
+	text, err := f.Text(textfile.Large)
 	if err != nil {
 		return nil, err
 	}

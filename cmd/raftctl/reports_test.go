@@ -20,5 +20,5 @@ func TestInspectReadsEachSavedForm(t *testing.T) {
 		save(t, "report", text)
 		require.Equal(t, want, u.expect(0, "inspect report"), form)
 	}
-	u.expect(cli.ExitFailed, "inspect whole", "whole: line 1: .*raftctl backup --check")
+	u.expect(cli.ExitFailed, "inspect whole", "whole is neither a directory nor .*raftctl backup --check")
 }

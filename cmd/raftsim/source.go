@@ -1,8 +1,6 @@
 package main
 
 import (
-	"bufio"
-	"bytes"
 	"errors"
 	"flag"
 	"fmt"
@@ -84,7 +82,7 @@ func openSeed(seed uint64, simulated *spec) *source {
 }
 
 func openFile(path string) (*source, error) {
-	f, err := os.Open(path)
+	f, err := textfile.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("there is no file %s, and the argument is not a seed number", path)
 	}
@@ -94,17 +92,20 @@ func openFile(path string) (*source, error) {
 	defer f.Close()
 	base := filepath.Base(path)
 	s := &source{argument: path, name: strings.TrimSuffix(base, filepath.Ext(base))}
-	in := bufio.NewReader(f)
-	first, err := in.Peek(len(recordingMagic))
+	first, err := f.Peek(len(recordingMagic))
 	if err != nil && err != io.EOF {
 		return nil, err
 	}
 	if string(first) == recordingMagic {
-		content, err := io.ReadAll(in)
-		s.trace = func() (*trace.Trace, error) { return traceRecording(content) }
-		return s, err
+		t, err := traceRecording(f)
+		s.trace = func() (*trace.Trace, error) { return t, err }
+		return s, nil
 	}
-	text, err := textfile.ReadFrom(path, in, textfile.Large)
+	unknown := fmt.Errorf("%s holds neither a schedule nor a recording nor a trace", path)
+	if !f.MayBeginWith(scheduleMagic, traceMagic) {
+		return nil, unknown
+	}
+	text, err := f.Text(textfile.Large)
 	if err != nil {
 		return nil, err
 	}
@@ -122,15 +123,15 @@ func openFile(path string) (*source, error) {
 	case strings.HasPrefix(body, traceMagic):
 		s.trace = func() (*trace.Trace, error) { return trace.ReadJSON(strings.NewReader(text)) }
 	default:
-		return nil, fmt.Errorf("%s holds neither a schedule nor a recording nor a trace", path)
+		return nil, unknown
 	}
 	return s, nil
 }
 
 // traceRecording replays a recording, and returns the trace. If the member behaves differently than
 // recorded, that is not an error: the trace shows the difference.
-func traceRecording(content []byte) (*trace.Trace, error) {
-	t, err := record.Trace(bytes.NewReader(content))
+func traceRecording(r io.Reader) (*trace.Trace, error) {
+	t, err := record.Trace(r)
 	if _, ok := errors.AsType[*record.DifferenceError](err); ok {
 		return t, nil
 	}

@@ -137,3 +137,15 @@ func TestTicketOfBackupGivesNoSecondDownload(t *testing.T) {
 	require.Equal(t, http.StatusForbidden, second.Code)
 	require.Contains(t, second.Body.String(), "has been used already")
 }
+
+func TestEndlessResponseIsRefused(t *testing.T) {
+	e := endpointOf(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		chunk := make([]byte, 1<<20)
+		for err := error(nil); err == nil; {
+			_, err = w.Write(chunk)
+		}
+	}), false, false)
+	err := e.Call(t.Context(), "status", nil, nil, &admin.Status{})
+	require.ErrorIs(t, err, ErrNoHandler)
+	require.ErrorContains(t, err, "more than 128 MiB")
+}

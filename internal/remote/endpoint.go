@@ -146,6 +146,9 @@ func (e *Endpoint) explain(refusal *admin.Error) *admin.Error {
 	return refusal
 }
 
+// largestResponse leaves room for the results of a SQL script, in which each byte may need an escape of six.
+const largestResponse = 128 << 20
+
 // Call sends a request, and decodes its answer.
 func (e *Endpoint) Call(ctx context.Context, route string, parameters url.Values, body io.Reader, result any) error {
 	answer, err := e.Send(ctx, route, parameters, body)
@@ -153,7 +156,10 @@ func (e *Endpoint) Call(ctx context.Context, route string, parameters url.Values
 		return err
 	}
 	defer answer.Close()
-	text, err := io.ReadAll(answer)
+	text, err := io.ReadAll(io.LimitReader(answer, largestResponse+1))
+	if len(text) > largestResponse {
+		return fmt.Errorf("the response has more than %d MiB: %w", largestResponse>>20, ErrNoHandler)
+	}
 	if refusal := refusalIn(text); refusal != nil { // after a keep-alive, a failure has the status 200, too
 		return e.explain(refusal)
 	}

@@ -3,15 +3,19 @@ package textfile
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
+
+	"github.com/raft/raft/internal/fileread"
 )
 
 // These limits are in bytes.
@@ -24,26 +28,63 @@ const (
 
 var (
 	// ErrTooLarge says that a text exceeds the caller's limit.
-	ErrTooLarge = errors.New("the input is larger than the limit")
+	ErrTooLarge = fileread.ErrTooLarge
 	// ErrNotText says that the input has a NUL character, or is neither UTF-8 nor UTF-16 with a byte-order mark.
 	ErrNotText = errors.New("the input is not valid UTF-8 text")
 )
 
 // Read is ReadFrom for the file at path.
 func Read(path string, limit int) (string, error) {
-	f, err := os.Open(path)
+	f, err := Open(path)
 	if err != nil {
 		return "", err
 	}
 	defer f.Close()
-	info, err := f.Stat()
+	return f.Text(limit)
+}
+
+// File is an open file, whose beginning can be checked before the rest is read.
+type File struct {
+	*bufio.Reader
+	file *os.File
+}
+
+// Open opens a file, which may be a pipe.
+func Open(path string) (*File, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	return &File{Reader: bufio.NewReader(f), file: f}, nil
+}
+
+// Close closes the file.
+func (f *File) Close() error { return f.file.Close() }
+
+// MayBeginWith reports false if the first bytes show that none of the prefixes follows the preamble: see SkipPreamble.
+func (f *File) MayBeginWith(prefixes ...string) bool {
+	head, _ := f.Peek(f.Size()) // Text reports an error
+	text, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), head)
+	body := SkipPreamble(string(text))
+	return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(body, p) || strings.HasPrefix(p, body) })
+}
+
+// Text is like ReadFrom, but refuses a file by its size if it can.
+func (f *File) Text(limit int) (string, error) {
+	info, err := f.file.Stat()
 	if err != nil {
 		return "", err
 	}
-	if info.Size()/2-1 > int64(limit) { // too large even as UTF-16
-		return "", tooLarge(path, limit)
+	least := info.Size() - int64(len("\ufeff"))
+	if mark, _ := f.Peek(2); bytes.Equal(mark, []byte{0xff, 0xfe}) || bytes.Equal(mark, []byte{0xfe, 0xff}) {
+		least /= 2 // UTF-16
 	}
-	return ReadFrom(path, f, limit)
+	if least <= int64(limit) {
+		if text, err := ReadFrom(f.file.Name(), f, limit); !errors.Is(err, ErrTooLarge) {
+			return text, err
+		}
+	}
+	return "", fileread.TooLarge(f.file.Name(), info.Size(), int64(limit))
 }
 
 // ReadFrom returns the text of r as UTF-8, without a byte-order mark. It keeps the line ends. The limit counts the bytes
@@ -54,7 +95,7 @@ func ReadFrom(name string, r io.Reader, limit int) (string, error) {
 	text, err := bufio.NewReader(io.LimitReader(decoded, int64(limit)+1)).ReadString(0)
 	switch {
 	case len(text) > limit:
-		return "", tooLarge(name, limit)
+		return "", fileread.TooLarge(name, 0, int64(limit))
 	case err == nil || errors.Is(err, encoding.ErrInvalidUTF8):
 		line := 1 + strings.Count(UnifyLineEnds(text), "\n")
 		return "", fmt.Errorf("%s: line %d: %w: save it as UTF-8, in at most %s", name, line, ErrNotText, mebibytes(limit))
@@ -62,10 +103,6 @@ func ReadFrom(name string, r io.Reader, limit int) (string, error) {
 		return "", fmt.Errorf("%s: %w", name, err)
 	}
 	return text, nil
-}
-
-func tooLarge(name string, limit int) error {
-	return fmt.Errorf("%s: %w of %s", name, ErrTooLarge, mebibytes(limit))
 }
 
 func mebibytes(n int) string { return fmt.Sprintf("%.4g MiB", float64(n)/(1<<20)) }

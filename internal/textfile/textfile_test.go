@@ -90,7 +90,32 @@ func TestLargeInputIsRefusedWithTheLimit(t *testing.T) {
 	backup := file(t, "\xff\xff")
 	require.NoError(t, os.Truncate(backup, 3<<20))
 	_, err = textfile.Read(backup, 1<<20)
-	require.EqualError(t, err, backup+": the input is larger than the limit of 1 MiB")
+	require.EqualError(t, err, backup+": the input is larger than the limit of 1 MiB: it has 3145728 bytes")
+
+	require.NoError(t, os.Truncate(backup, 1<<20+4))
+	_, err = textfile.Read(backup, 1<<20)
+	require.ErrorContains(t, err, "it has 1048580 bytes", "only UTF-16 may be larger than the limit")
+}
+
+func TestBeginningIsCheckedWithoutTheRest(t *testing.T) {
+	for content, want := range map[string]bool{
+		"raft 1":                            true,
+		"\ufeff\r\n# why\r\n  raft 1":       true,
+		"\xff\xfer\x00a\x00f\x00t\x00 \x00": true,
+		"#" + strings.Repeat("x", 9000):     true,
+		strings.Repeat("\n", 4094) + "raft": true,
+		"":                                  true,
+		"rafter":                            false,
+		"# why\nDear reader":                false,
+		"\x00raft ":                         false,
+	} {
+		f, err := textfile.Open(file(t, content))
+		require.NoError(t, err)
+		require.Equal(t, want, f.MayBeginWith("{", "raft "), "%.20q", content)
+		rest, err := io.ReadAll(f)
+		require.NoError(t, errors.Join(err, f.Close()))
+		require.Equal(t, content, string(rest))
+	}
 }
 
 func TestFailedReadIsNoText(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/raft/raft/internal/fileread"
 	"github.com/raft/raft/internal/wholefile"
 	"github.com/raft/raft/raftexample/raftnode"
 	"github.com/raft/raft/raftexample/storage"
@@ -107,7 +108,7 @@ func hasEntries(dir string) (bool, error) {
 func readIdentity(dir string) (identity, error) {
 	var me identity
 	path := filepath.Join(dir, identityFile)
-	data, err := os.ReadFile(path)
+	data, err := fileread.WholeAt(path)
 	if err != nil {
 		return me, err
 	}

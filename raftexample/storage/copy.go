@@ -9,6 +9,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/raft/raft/internal/fileread"
 )
 
 // Copy copies the store in dir to another directory, which Open can use. It changes nothing in dir,
@@ -28,7 +30,7 @@ func Copy(to, dir string) (err error) {
 			return err
 		}
 	}
-	mark, err := os.ReadFile(filepath.Join(dir, watermarkFile))
+	mark, err := fileread.WholeAt(filepath.Join(dir, watermarkFile))
 	if err != nil {
 		return err
 	}

@@ -5,7 +5,6 @@ package disk
 
 import (
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -75,18 +74,14 @@ func MakeDir(path string) error {
 	return err
 }
 
-// ReadFile returns the content of a file.
+// ReadFile returns the content of a file of at most fileread.MaxMetadata bytes.
 func ReadFile(files raftlog.FS, path string) ([]byte, error) {
 	f, err := files.Open(path, false)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return nil, err
-	}
-	return io.ReadAll(fileread.Section(f, size))
+	return fileread.Whole(f, path)
 }
 
 // Measurable is a file system that knows its room, as raftlog.OS does.

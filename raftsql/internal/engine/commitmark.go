@@ -4,9 +4,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 
+	"github.com/raft/raft/internal/fileread"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftsql/internal/pages"
 )
@@ -51,7 +51,7 @@ func (c *commitMark) close() {
 
 // ReadCommitMark returns the highest index of a Commit in a directory, or 0 if its file is missing or torn.
 func ReadCommitMark(dir string) (uint64, error) {
-	data, err := os.ReadFile(filepath.Join(dir, commitMarkName))
+	data, err := fileread.WholeAt(filepath.Join(dir, commitMarkName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return 0, err
 	}
