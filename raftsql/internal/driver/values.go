@@ -23,6 +23,9 @@ func bindValue(s *sqlite3.Stmt, i int, value any, times sqlite3.TimeFormat) erro
 	case bool:
 		return s.BindBool(i, v)
 	case string:
+		if err := checkLength(s, i, len(v)); err != nil {
+			return err
+		}
 		return s.BindText(i, v)
 	case sqlite3.ZeroBlob:
 		return s.BindZeroBlob(i, int64(v))
@@ -30,9 +33,20 @@ func bindValue(s *sqlite3.Stmt, i int, value any, times sqlite3.TimeFormat) erro
 		if v == nil {
 			return nil
 		}
+		if err := checkLength(s, i, len(v)); err != nil {
+			return err
+		}
 		return s.BindBlob(i, v)
 	}
 	return fmt.Errorf("raftsql: unsupported SQL argument type %T", value)
+}
+
+// checkLength gets SQLite's error for a value that is too large, without copying the value into SQLite's memory.
+func checkLength(s *sqlite3.Stmt, i, length int) error {
+	if length <= maxValue {
+		return nil
+	}
+	return s.BindZeroBlob(i, int64(length))
 }
 
 // columnValue returns a copy of a column, and about its size in memory.
