@@ -53,9 +53,6 @@ func newGuard(o Options, log *slog.Logger) *guard {
 // hasLock reports whether the program has set a token, usable or not, or its own check.
 func (g *guard) hasLock() bool { return len(g.tokens) > 0 || g.malformed != nil || g.authorize != nil }
 
-// admitted reports whether a request has the token, or Options.Authorize approves it. Without either, none is admitted.
-func (g *guard) admitted(r *http.Request) bool { return g.admit(r) == nil }
-
 // check returns why a request lacks a right, or nil.
 func (g *guard) check(r *http.Request, needs right) *Error {
 	switch {
