@@ -68,7 +68,7 @@ func (b *bubble) launch(id uint64, join bool, listed ...uint64) {
 	l := &launch{cancel: cancel, returned: make(chan struct{})}
 	b.launches[id] = l
 	cfg := config{
-		id: id, join: join, members: map[uint64]string{}, snapshotEvery: b.snapshotEvery,
+		id: id, join: join, members: map[uint64]string{}, snapshotEvery: b.snapshotEvery, insecure: true,
 		listener: b.listen(id), dial: b.dial, logger: slog.New(slog.DiscardHandler),
 		logOptions: raftlog.Options{FS: slowFS{b.disks[id], l}},
 	}

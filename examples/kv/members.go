@@ -180,7 +180,7 @@ func (n *node) addressOf(id uint64, stored string) string {
 }
 
 func (n *node) connect(id uint64, address string) {
-	_ = n.transport.AddPeer(id, "http://"+address) // the address is valid, so this fails only for the own id, or at shutdown
+	_ = n.transport.AddPeer(id, n.scheme()+address) // the address is valid, so this fails only for the own id, or at shutdown
 }
 
 func isMember(conf *raftpb.ConfState, id uint64) bool {

@@ -182,6 +182,12 @@ func TestWrongCommandLine(t *testing.T) {
 		"-force":                  "need -id",
 		"-id 1 -force":            "not initialized",
 		"-id 1 -force -init join": "not both",
+		"-id 1 -listen 0.0.0.0:1": "pass -tls, or -insecure",
+		"-id 1 -listen :1":        "pass -tls, or -insecure",
+		"-id 1 -listen 127.0.0.1:1 -address one.example:1": "pass -tls, or -insecure",
+		"-id 1 -tls missing":     "tls.crt",
+		"-id 1 -tls a -insecure": "not both",
+		"-tls a":                 "needs -id",
 	} {
 		output, err := p.command(strings.Fields(args)...).CombinedOutput()
 		require.Error(t, err, args)
@@ -212,4 +218,30 @@ func TestNewVolumeHasNoData(t *testing.T) {
 	require.NoError(t, os.Mkdir(filepath.Join(p.dir, "lost+found"), 0o700))
 	p.start()
 	p.request("/read", questionFor("key"), p.addresses[0])
+}
+
+func TestPlainHTTPServesOnlyLocalPrograms(t *testing.T) {
+	t.Parallel()
+	for _, insecure := range []bool{false, true} {
+		p := newProcesses(t)
+		p.start(fmt.Sprint("-insecure=", insecure))
+		p.request("/read", questionFor("key"), p.addresses[0])
+		for _, tt := range []struct {
+			host, origin string
+			served       bool
+		}{
+			{"localhost", "", true},
+			{"one.example", "", insecure}, // DNS rebinding, or a proxy
+			{"localhost", "https://page.example", false},
+		} {
+			r, err := http.NewRequest("POST", "http://"+p.addresses[0]+"/read", bytes.NewReader(questionFor("key")))
+			require.NoError(t, err)
+			r.Host = tt.host
+			r.Header.Set("Origin", tt.origin)
+			resp, err := httpClient.Do(r)
+			require.NoError(t, err)
+			require.NoError(t, resp.Body.Close())
+			require.Equal(t, tt.served, resp.StatusCode != http.StatusForbidden, tt)
+		}
+	}
 }

@@ -17,9 +17,15 @@ import (
 	"github.com/raft/raft/internal/testing/tier"
 )
 
-// blockWith returns the guide's shell block that contains a text, after it has replaced pairs of texts in it.
+const guide = "docs/core/start.md"
+
 func blockWith(t *testing.T, text string, replacements ...string) string {
-	page, err := os.ReadFile(filepath.Join(root, "docs/core/start.md"))
+	return blockOf(t, guide, text, replacements...)
+}
+
+// blockOf returns the shell block of a file that contains a text, after it has replaced pairs of texts in it.
+func blockOf(t *testing.T, file, text string, replacements ...string) string {
+	page, err := os.ReadFile(filepath.Join(root, file))
 	require.NoError(t, err)
 	for _, rest := range strings.Split(string(page), "```sh\n")[1:] {
 		block, _, _ := strings.Cut(rest, "```")
@@ -31,7 +37,7 @@ func blockWith(t *testing.T, text string, replacements ...string) string {
 		}
 		return strings.NewReplacer(replacements...).Replace(block)
 	}
-	require.FailNow(t, "the guide has no block with "+text)
+	require.FailNow(t, file+" has no block with "+text)
 	return ""
 }
 

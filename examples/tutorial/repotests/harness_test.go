@@ -26,11 +26,15 @@ func build(t *testing.T, source string) (program string) {
 	if runtime.GOOS == "windows" {
 		program += ".exe"
 	}
-	cmd := exec.Command("go", "build", "-trimpath", "-o", program, "./examples/tutorial")
+	compile(t, source, "./examples/tutorial", program)
+	return program
+}
+
+func compile(t *testing.T, source, pkg, program string) {
+	cmd := exec.Command("go", "build", "-trimpath", "-o", program, pkg)
 	cmd.Dir = source
 	output, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", output)
-	return program
 }
 
 // service runs the members of one cluster as processes.
