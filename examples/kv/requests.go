@@ -28,6 +28,14 @@ func (n *node) write(ctx context.Context, c command) error {
 		return errOverloaded
 	}
 	defer n.finish(c.ID, size)
+	if !n.store.fits(c) {
+		if n.catchUp(ctx) != nil { // this member may not have applied a deletion yet
+			return errNotApplied
+		}
+		if !n.store.fits(c) {
+			return errFull
+		}
+	}
 	if !c.Delete { // a deletion is small, and may let a snapshot fit
 		if err := n.awaitSpace(ctx); err != nil {
 			return err

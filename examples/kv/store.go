@@ -55,6 +55,21 @@ func (s *state) apply(c command) error {
 	return nil
 }
 
+// encodedSize counts a key with the escapes that it has in a snapshot, which take up to six times its size.
+// A value needs no such care: base64 adds a third to each.
+func encodedSize(key string, value []byte) int {
+	quoted, _ := json.Marshal(key) // a string cannot fail
+	return len(quoted) - len(`""`) + len(value)
+}
+
+// encodedSizeOf returns 0 if the key does not exist.
+func (s *state) encodedSizeOf(key string) int {
+	if value, found := s.Values[key]; found {
+		return encodedSize(key, value)
+	}
+	return 0
+}
+
 // store shares the state between the applier, which changes it, and the requests.
 // A value is never changed in place, so it may be used after the lock is released.
 type store struct {
@@ -63,6 +78,7 @@ type store struct {
 	conf    *raftpb.ConfState // the members that belong to this state
 	index   uint64            // of the last entry that was applied to the state or the members
 	written int               // the bytes of all commands since the start
+	encoded int               // the sum of encodedSize over all keys
 }
 
 func newStore() *store {
@@ -74,7 +90,19 @@ func (s *store) apply(index uint64, c command) error {
 	defer s.mu.Unlock()
 	s.index = index
 	s.written += len(c.ID) + len(c.Key) + len(c.Value)
-	return s.state.apply(c)
+	before := s.state.encodedSizeOf(c.Key)
+	err := s.state.apply(c)
+	s.encoded += s.state.encodedSizeOf(c.Key) - before
+	return err
+}
+
+// fits reports whether a command may be proposed. The writes in flight can exceed maxState a little. But a new rule
+// in apply would make members of two releases differ, and change what a stored log means.
+func (s *store) fits(c command) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	growth := encodedSize(c.Key, c.Value) - s.state.encodedSizeOf(c.Key)
+	return c.Delete || growth <= 0 || s.encoded+growth <= maxState
 }
 
 func (s *store) get(key string) (value []byte, found bool) {
@@ -105,8 +133,13 @@ func (s *store) setMembers(index uint64, conf *raftpb.ConfState, addresses map[u
 }
 
 func (s *store) replace(restored state, meta *raftpb.SnapshotMetadata) {
+	encoded := 0
+	for key, value := range restored.Values {
+		encoded += encodedSize(key, value)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.encoded = encoded
 	s.index = meta.Index
 	s.state = restored
 	s.conf = meta.ConfState
