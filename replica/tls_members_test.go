@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/certs"
 )
@@ -336,20 +337,29 @@ func TestCertificatesLetANewMemberLearnTheOthers(t *testing.T) {
 }
 
 func TestCertificatesOfANewMemberThatListsNoOther(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const step = "list the cluster's members in the Peers or Members of the refusing member"
-		var log logText
-		c := newCluster(t, 2, newCompany(t).each)
-		c.add(1, 1)
-		address := c.join(3, joins, log.collectsWarnings)
-		assert.ErrorContains(t, c.Member(1).Add(within(t, 5*time.Second), 3, address), step)
-		c.waitsFor(3, step)
-		assert.Contains(t, log.String(), step)
-		c.stop(3)
-		c.Start(3, func(cfg *replica.Config) { cfg.Join = true })
-		require.NoError(t, c.Member(1).Add(within(t, time.Minute), 3, address))
-		c.add(3, 2)
-	})
+	t.Parallel()
+	const step = "list the cluster's members in the Peers or Members of the refusing member"
+	for name, tt := range map[string]struct {
+		id           uint64
+		alone, lists func(*replica.Config)
+	}{
+		"Members": {3, onlyItself, func(*replica.Config) {}},
+		"Peers":   {0, rafttest.Peers(0), rafttest.Peers(2)},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			var log logText
+			c, join := newCluster(t, 2, newCompany(t).each), func(cfg *replica.Config) { cfg.Join = true }
+			c.add(1, 1)
+			address := c.join(3, tt.alone, join, log.collectsWarnings)
+			assert.ErrorContains(t, c.Member(1).Add(within(t, 5*time.Second), tt.id, address), step)
+			c.waitsFor(3, step)
+			assert.Contains(t, log.String(), step)
+			c.stop(3)
+			c.Start(3, tt.lists, join)
+			require.NoError(t, c.Member(1).Add(within(t, time.Minute), tt.id, address))
+			c.add(3, 2)
+		})
+	}
 }
 
 func TestCertificatesLetAMemberLearnOfItsRemoval(t *testing.T) {
