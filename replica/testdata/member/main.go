@@ -93,6 +93,8 @@ func perform(m *replica.Member[*Counter, Add, int], words []string) (result any,
 		return "ok", m.Replace(ctx, former, id, words[2])
 	case "remove":
 		return "ok", m.Remove(ctx, id)
+	case "move":
+		return "ok", m.Move(ctx, id, words[2])
 	case "lead":
 		return "ok", m.Lead(ctx, id)
 	case "id":
