@@ -209,3 +209,33 @@ func TestPeersKeepTheAddressThatMoveHasNamed(t *testing.T) {
 		})
 	}
 }
+
+// The members refuse the certificate of a new server until a call names its address.
+func TestPeersWithOwnCertificatesFollowTheRecipes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca := newCompany(t)
+		c := newPeers(t, 3, ca.each)
+		c.Start(4, rafttest.Peers(4), func(cfg *replica.Config) { cfg.NonVoter = true })
+		c.waits(4, "raftctl members add")
+		require.ErrorContains(t, c.Member(1).Add(within(t, time.Minute), 0, c.Address(4)), "has Config.NonVoter")
+		require.NoError(t, c.Member(1).Add(within(t, time.Minute), 0, c.Address(4), replica.NonVoter))
+
+		former := c.id(3)
+		c.Wipe(3)
+		c.Start(5, lists("member-1", "member-2", "member-4", "member-5"))
+		require.NoError(t, c.Member(2).Replace(within(t, time.Minute), former, 0, c.Address(5)))
+		want := map[string]string{"member-1": "voter", "member-2": "voter", "member-4": "non-voter", "member-5": "voter"}
+		c.hasRoles(want, 1, 2, 4, 5)
+
+		require.NoError(t, c.Member(5).Lead(within(t, time.Minute), c.id(5)))
+		c.loseDisks(2) // its list lacks the leader
+		c.hasRoles(want, 2, 1)
+
+		require.NoError(t, c.Stop(5))
+		require.NoError(t, c.Member(1).Move(within(t, time.Minute), c.id(5), "new-5"))
+		c.Start(5, lists("member-1", "member-2", "member-4", "new-5"), func(cfg *replica.Config) { cfg.Address = "new-5" }, ca.each)
+		delete(want, "member-5")
+		want["new-5"] = "voter"
+		c.hasRoles(want, 5, 1, 2, 4)
+	})
+}

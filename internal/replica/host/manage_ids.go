@@ -45,6 +45,7 @@ func (m *Member) wantsNoVote(ctx context.Context, id uint64, address string) boo
 	if len(m.host.cfg.Peers) == 0 {
 		return false
 	}
+	defer m.host.transport.Expect(address)()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	there := m.host.transport.Ask(ctx, address, func(belonging.Identity) { cancel() })
