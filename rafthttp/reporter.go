@@ -11,8 +11,7 @@ import (
 	"github.com/raft/raft/internal/notify"
 )
 
-// unreachableInterval is the shortest time between two reports that the same member is unreachable, unless it
-// has accepted a connection in between.
+// unreachableInterval is the shortest time between two reports that the same member is unreachable.
 const unreachableInterval = 100 * time.Millisecond
 
 // reporter calls Raft.ReportUnreachable, Raft.ReportSnapshot and Config.OnRemoved from its own
@@ -34,7 +33,6 @@ type report struct {
 	kind   reportKind
 	id     uint64
 	status raft.SnapshotStatus // only for reportSnapshot
-	urgent bool                // a reportUnreachable that is no longer held back
 }
 
 type reportKind uint8
@@ -53,17 +51,6 @@ func newReporter(r Raft, onRemoved func(by uint64)) *reporter {
 func (r *reporter) removed(by uint64) {
 	if r.onRemoved != nil {
 		r.add(report{kind: reportRemoved, id: by})
-	}
-}
-
-// reconnected makes a report about the member due, if one is held back. Later, it would make a leader
-// forget the appends on the new connection, and send them again.
-func (r *reporter) reconnected(id uint64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if i := slices.Index(r.waiting, report{kind: reportUnreachable, id: id}); i >= 0 {
-		r.waiting[i].urgent = true
-		notify.Send(r.wake)
 	}
 }
 
@@ -121,13 +108,13 @@ func (r *reporter) run(ctx context.Context) {
 }
 
 // take removes and returns the waiting reports. If withLost is false, the reports of unreachable
-// members stay in the queue, unless they are urgent.
+// members stay in the queue.
 func (r *reporter) take(withLost bool) (due []report) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var left []report
 	for _, w := range r.waiting {
-		if w.kind == reportUnreachable && !withLost && !w.urgent {
+		if w.kind == reportUnreachable && !withLost {
 			left = append(left, w)
 		} else {
 			due = append(due, w)

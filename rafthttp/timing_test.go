@@ -184,26 +184,6 @@ func TestTimingDialEnds(t *testing.T) {
 	})
 }
 
-// A report after the peer's return would make a leader send again all appends that are in flight by then.
-func TestTimingOutageIsReportedBeforeThePeerReturns(t *testing.T) {
-	pipePair(t, func(t *testing.T, n *pipeNet, a, b *member) {
-		wait(time.Minute)
-		b.stop()
-		wait(time.Millisecond)
-		a.reports.unreachable(2)
-		heldBack := a.raft.unreachableCount(2)
-		b = n.member(t, 2)
-		require.NoError(t, b.AddPeer(1, a.url))
-		wait(time.Millisecond)
-		requireActive(t, true, a.peer(2))
-		reports := a.raft.unreachableCount(2)
-		require.Greater(t, reports, heldBack)
-
-		wait(time.Minute)
-		require.Equal(t, reports, a.raft.unreachableCount(2))
-	})
-}
-
 func TestTimingUnreachablePeerIsReportedRarely(t *testing.T) {
 	pipePair(t, func(t *testing.T, n *pipeNet, a, b *member) {
 		wait(time.Minute)

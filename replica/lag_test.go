@@ -324,3 +324,43 @@ func usedBytes(t *testing.T, disk raftlog.FS, path string) (size int64) {
 	}
 	return size
 }
+
+// fragileConn breaks after a while, unless it carries commands.
+type fragileConn struct {
+	net.Conn
+	breaks  *atomic.Int32
+	dialed  time.Time
+	carries atomic.Bool
+}
+
+func (c *fragileConn) Write(b []byte) (int, error) {
+	if len(b) > 4*kib {
+		c.carries.Store(true)
+	} else if !c.carries.Load() && time.Since(c.dialed) > 400*time.Millisecond {
+		c.breaks.Add(1)
+		_ = c.Close()
+	}
+	return c.Conn.Write(b)
+}
+
+// The failure of any connection to a follower says that appends may be lost. Here they only wait on the other one.
+func TestSlowFollowerGetsNoCommandTwice(t *testing.T) {
+	tier.LongWithRace(t)
+	synctest.Test(t, func(t *testing.T) {
+		const commands = 24
+		var leaders, followers narrowLink
+		var breaks atomic.Int32
+		c := rafttest.NewCluster(t, 3, func(string) *padded { return &padded{} }, leaders.of(1), followers.of(3),
+			func(cfg *replica.Config) { cfg.SnapshotBytes = 4 * commands * mib },
+			wrapsDialed(func(conn net.Conn) net.Conn { return &fragileConn{Conn: conn, breaks: &breaks, dialed: time.Now()} }))
+		require.NoError(t, c.Member(1).Lead(t.Context(), 1))
+		require.NoError(t, c.Stop(3))
+		writeEvery(t, c.Member(1), 0, commands, mib, nil)
+		followers.rate.Store(10 * mib)
+		leaders.sent.Store(0)
+		breaks.Store(0)
+		require.NoError(t, c.Start(3).Read(within(t, time.Minute), func(p *padded) { assert.EqualValues(t, commands, p.n) }))
+		require.NotZero(t, breaks.Load())
+		require.EqualValues(t, commands, leaders.sent.Load()/mib)
+	})
+}

@@ -136,7 +136,8 @@ func (r *retention) needsBefore(n *node, index uint64, heard *heard, hears func(
 			return // a full disk takes no entries, whatever is kept
 		}
 		f := need{id: p.ID, index: p.Match}
-		if p.State != progress.Replicate {
+		// After a broken connection, a follower may lack the entries that were sent before its probe.
+		if mayGoOn := p.Match != 0 && p.Match >= r.begin.index; p.State != progress.Replicate && !mayGoOn {
 			f.index = max(p.Match, p.Next-1, p.PendingSnapshot)
 		}
 		runs := hears(p.ID) && (e.neighbour[p.ID] == nil || !e.neighbour[p.ID].cutOff)

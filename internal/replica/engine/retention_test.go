@@ -91,7 +91,7 @@ func (m *retainingLeader) offered() (index uint64) {
 func (m *retainingLeader) beginTransfer() uint64 {
 	m.commit(6, 2)
 	m.g.rn.ReportUnreachable(3)
-	m.answer(&raftpb.Message{Type: raftpb.MsgHeartbeatResp, From: 3})
+	m.answer(&raftpb.Message{Type: raftpb.MsgAppResp, From: 3, Index: m.last, Reject: true, RejectHint: m.last - 6})
 	require.Equal(m.t, m.last, m.offered())
 	return m.last
 }
@@ -129,6 +129,7 @@ func TestLeaderReleasesKeptLog(t *testing.T) {
 		"the follower catches up":             {func(m *retainingLeader) { m.acknowledge(3) }, 11},
 		"the follower is silent for a moment": {func(*retainingLeader) {}, 8},
 		"the follower stays silent":           {func(m *retainingLeader) { m.pass(holdTicks) }, 11},
+		"its connection breaks":               {func(m *retainingLeader) { m.g.rn.ReportUnreachable(3) }, 8},
 		"the disk is full":                    {func(m *retainingLeader) { m.event(func(e *Engine) { e.SetFull(raftlog.ErrFull) }) }, 12},
 	} {
 		t.Run(name, func(t *testing.T) {
