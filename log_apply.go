@@ -38,7 +38,10 @@ type page struct {
 
 // mayGrow reports whether more entries may be handed out to be applied.
 func (a *applying) mayGrow(maxBytes uint64) bool {
-	return a == nil || len(a.batches) == 0 || a.bytes < maxBytes
+	if a == nil {
+		return maxBytes > 0
+	}
+	return a.bytes < maxBytes
 }
 
 func (a *applying) orEmpty() applying {

@@ -3,24 +3,27 @@
 package replica_test
 
 import (
-	"runtime"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
 
-// Each group gets its turn for large commits, but only a few at a time.
+// Each group gets its turn for large commits, but only as many at a time as the budget of the host allows.
 func TestHostCommitsMuchInFewGroups(t *testing.T) {
 	runInBubble(t, "", func(t *testing.T) {
 		host := rafttest.NewNetwork(t, 1).StartHost(1)
 		var members []*tapeMember
 		machines := map[*tapeMember]*tape{}
-		for id := range uint64(max(16, runtime.GOMAXPROCS(0)) + 4) {
+		for id := range uint64(40) {
 			machine := tapeOptions{committing: time.Second}.new(t)
 			m, err := replica.Start(t.Context(), host, replica.Group{ID: id}, machine)
 			require.NoError(t, err)
@@ -51,5 +54,51 @@ func TestHostCommitsMuchInFewGroups(t *testing.T) {
 		flood(small[0])
 		time.Sleep(time.Minute)
 		assert.True(t, large(small[0]))
+	})
+}
+
+// The last group's Apply is the one for which all others wait, while they hold the whole budget of the host.
+func TestReplaysThatWaitForAnotherGroupEnd(t *testing.T) {
+	tier.LongWithRace(t)
+	const groups, commands = 48, 2
+	runInBubble(t, "", func(t *testing.T) {
+		n := rafttest.NewNetwork(t, 1)
+		start := func(apply func(group uint64)) (members []*replica.Member[*padded, []byte, uint64]) {
+			host := n.StartHost(1)
+			for id := range uint64(groups) {
+				m, err := replica.Start(t.Context(), host, replica.Group{ID: id}, &padded{apply: func() { apply(id) }})
+				require.NoError(t, err)
+				members = append(members, m)
+			}
+			return members
+		}
+		do := func(members []*replica.Member[*padded, []byte, uint64], size int, want uint64) {
+			for _, m := range members {
+				got, err := m.Do(within(t, 2*time.Second), make([]byte, size))
+				require.NoError(t, err)
+				require.Equal(t, want, got)
+			}
+		}
+		members := start(func(uint64) {})
+		for i := range uint64(commands) {
+			do(members, mib, i+1)
+		}
+		n.Kill(1)
+
+		replayed := make(chan struct{})
+		var begun atomic.Int32
+		members = start(func(group uint64) {
+			if group < groups-1 {
+				begun.Add(1)
+				<-replayed
+			}
+		})
+		release := sync.OnceFunc(func() { close(replayed) })
+		defer release()
+		synctest.Wait()
+		require.LessOrEqual(t, begun.Load(), int32(32), "each has 1 MiB")
+		do(members[groups-1:], 1, commands+1)
+		release()
+		do(members[:groups-1], 1, commands+1)
 	})
 }

@@ -41,6 +41,9 @@ func (g *Group) Handed() uint64 { return g.applying.index }
 func (g *Group) reached(index uint64) {
 	g.applying.applied = index
 	g.health.Applied(index, g.applying.index, g.engine.now)
+	if index >= g.applying.index && !g.applying.busy() {
+		g.share.use(&g.engine.budget, 0) // package raft may not learn of it for many ticks
+	}
 }
 
 func (g *Group) acknowledgeApplied() error {
@@ -55,13 +58,13 @@ func (g *Group) acknowledgeApplied() error {
 	return g.rn.AckApply(index)
 }
 
-// excuseSlowApply keeps package raft from reporting a stall while the state machine makes progress. A voter may not
-// campaign before it has applied all membership changes, and package raft only learns of whole tasks.
+// excuseSlowApply keeps package raft from reporting a stall while the state machine makes progress, or waits for the
+// budget. A voter may not campaign before it has applied all membership changes, and package raft only learns of whole tasks.
 func (g *Group) excuseSlowApply() {
 	if g.leader.id != raft.None {
 		return
 	}
-	if steps, _ := g.runner.Progress(); steps != g.applying.steps {
+	if steps, _ := g.runner.Progress(); steps != g.applying.steps || g.share.waits {
 		g.applying.steps = steps
 		corehooks.Of(g.rn).ExcuseApply()
 	}

@@ -78,7 +78,9 @@ func (g *Group) propose() {
 		g.reads.ask(g.rn)
 	}
 	g.verifying.askForRound(&g.node, g.may(useState) && g.health.HasReached(g.applying.index))
-	g.borrowLimit()
+	if g.usesBudget() {
+		g.share.limitApplying(&g.node, g.snapshots.persistent, g.applying.index < g.applying.replayed.last)
+	}
 	g.notices.permitWatchers(&g.node)
 	g.snapshots.commitState(&g.node)
 }
@@ -139,6 +141,9 @@ func (g *Group) followUp() error {
 	g.calls.sendFence(&g.node)
 	g.notices.askForNotice(&g.node)
 	g.reportApplied()
+	if g.usesBudget() {
+		g.publishRationed(g.share.holdBacklog(&g.node))
+	}
 
 	g.shed()
 	g.saveWanted()

@@ -102,7 +102,7 @@ func NewGroup(cfg GroupConfig) (*Group, error) {
 	g.publishAnswers()
 	g.rn, err = raft.NewRawNode(&raft.Config{
 		ID: cfg.Self, Storage: &groupStorage{Group: g.log, group: g}, Applied: cmp.Or(from.Index, first-1), ElectionTick: ElectionTicks,
-		MaxProposalSize: wire.MaxCommand + wire.TagSize, MaxCommittedSizePerReady: applyingLimit(cfg.Many),
+		MaxProposalSize: wire.MaxCommand + wire.TagSize, MaxCommittedSizePerReady: mostApplying,
 		MaxInflightBytes: mostInFlight, FollowerCommit: true,
 		MaxUncommittedSize: mostUncommitted, Rand: cfg.Random, Logger: cfg.CoreLogger,
 	})

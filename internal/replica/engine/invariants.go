@@ -83,6 +83,7 @@ func (e *Engine) checkInvariants() {
 	e.checkAcknowledged()
 	e.checkCalls()
 	e.checkCounts()
+	e.checkBudget()
 	e.checkModes()
 }
 
@@ -216,6 +217,17 @@ func (e *Engine) checkCounts() {
 	}
 	if counted != e.proposed {
 		broken("host %d counts %d proposed bytes, but its groups count %d", e.self, e.proposed, counted)
+	}
+}
+
+// checkBudget: the use of the budget is the sum of the shares of the running groups.
+func (e *Engine) checkBudget() {
+	var used int64
+	for _, g := range e.order {
+		used += g.share.used
+	}
+	if used != e.budget.used {
+		broken("host %d counts %d unapplied bytes, but its groups count %d", e.self, e.budget.used, used)
 	}
 }
 

@@ -22,6 +22,8 @@ type published struct {
 	answers atomic.Pointer[answers]
 	// holds is the result of HoldsCommands.
 	holds atomic.Bool
+	// rationed is the result of IsRationed.
+	rationed atomic.Bool
 	// abandoned counts the proposed commands whose callers have left since the last tick, and cancelled those of
 	// them that have left before a deadline.
 	abandoned, cancelled atomic.Uint32
@@ -37,6 +39,10 @@ func (g *Group) Version() uint64 { return g.published.version.Load() }
 
 // HoldsCommands reports whether commands wait until the machine has less to do. Any goroutine may call it.
 func (g *Group) HoldsCommands() bool { return g.published.holds.Load() }
+
+// IsRationed reports whether committed entries wait because the budget of the host is short. The batches may then be
+// too small for an urgent report. Any goroutine may call it.
+func (g *Group) IsRationed() bool { return g.published.rationed.Load() }
 
 // Abandon is like Call.Abandon, for a call that the group has got. Any goroutine may call it.
 func (g *Group) Abandon(c *Call, cause error) error {
@@ -82,6 +88,12 @@ func (g *Group) publishAnswers() (changed bool) {
 func (g *Group) publishHolding(holds bool) {
 	if holds != g.HoldsCommands() {
 		g.published.holds.Store(holds)
+	}
+}
+
+func (g *Group) publishRationed(rationed bool) {
+	if rationed != g.IsRationed() {
+		g.published.rationed.Store(rationed)
 	}
 }
 

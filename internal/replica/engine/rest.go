@@ -147,6 +147,7 @@ func (g *Group) waitsForNothing() bool {
 		!g.calls.busy() &&
 		!g.reads.busy() &&
 		!g.applying.busy() &&
+		!g.share.waits &&
 		!g.snapshots.busy() &&
 		g.may(beginToRest) &&
 		g.mending.flaw == nil
