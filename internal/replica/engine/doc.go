@@ -34,6 +34,6 @@
 // methods of a part see only the node and their arguments. Those of Group connect the parts, and call them in
 // the right order. Belonging is a package, which belonging.go ties in.
 //
-// Apart from groups, an Engine knows other hosts: whether they run and how busy they are (neighbours.go),
+// Apart from groups, an Engine knows other hosts: whether they run and how busy they are (neighbours*.go),
 // their directories and versions (remotes.go), and whether their disks are full (room.go).
 package engine

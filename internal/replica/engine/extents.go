@@ -21,7 +21,7 @@ func (x *extents) due(now uint64) bool {
 	return now >= x.dueAt && x.synced != nil && x.synced() > x.told
 }
 
-// tellExtent sends all neighbours a FrameExtent.
+// tellExtent sends the neighbours a FrameExtent.
 func (e *Engine) tellExtent() {
 	x := &e.extents
 	if x.synced == nil || len(e.groups) == 0 || e.losses.host != nil {
@@ -30,7 +30,9 @@ func (e *Engine) tellExtent() {
 	x.told = x.synced()
 	x.dueAt = e.now + 1
 	for _, n := range e.neighbours {
-		e.tellHost(n.id, wire.FrameExtent, wire.Numbers{x.told})
+		if e.talksTo(n) {
+			e.tellHost(n.id, wire.FrameExtent, wire.Numbers{x.told})
+		}
 	}
 }
 

@@ -16,8 +16,8 @@ import (
 const (
 	// TidyEvery is the time between two calls of Transport.Tidy.
 	TidyEvery = 15 * time.Second
-	// A host is unused if nothing was sent to it during unusedRounds of these. That never happens between
-	// hosts that share a group, because they send each other a FrameAlive more often.
+	// A host is unused if nothing was sent to it during unusedRounds of these. Of the hosts that share
+	// a group, that happens only between non-voters. The others send each other a FrameAlive more often.
 	unusedRounds = 4
 )
 
