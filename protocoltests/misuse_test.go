@@ -54,6 +54,25 @@ func TestMisuseIsLoggedOnce(t *testing.T) {
 	}
 }
 
+func TestNoErrorOrLogQuotesTheContextOfAChange(t *testing.T) {
+	const secret = "password"
+	var log errorLog
+	disk := raft.NewMemoryStorage()
+	cfg := &raft.Config{ID: 1, Storage: disk}
+	log.config(cfg)
+	node, err := raft.NewRawNode(cfg)
+	require.NoError(t, err)
+	require.NoError(t, node.Bootstrap([]raft.Peer{{ID: 1, Context: []byte(secret)}}))
+	for _, step := range "rara" { // it skips ApplyConfChange
+		require.NoError(t, performAsCaller(node, disk, step))
+	}
+	_, err = node.ApplyConfChange(&raftpb.ConfChange{Type: raftpb.ConfChangeRemoveNode, NodeId: 1, Context: []byte(secret)})
+	require.ErrorContains(t, err, "cannot apply [-1]")
+	_, _ = node.ApplyConfChange(&raftpb.ConfChange{NodeId: 2, Context: []byte(secret)})
+	require.Equal(t, 2, log.count("change="), log.String())
+	assert.NotContains(t, err.Error()+log.String(), secret)
+}
+
 func TestMisuseChecksAReplayInLinearTime(t *testing.T) {
 	for name, edit := range map[string]func(i, n int, cc raftpb.ConfChangeI) raftpb.ConfChangeI{
 		"all are applied":  func(_, _ int, cc raftpb.ConfChangeI) raftpb.ConfChangeI { return cc },

@@ -17,6 +17,15 @@ type Error struct {
 
 func (e *Error) Error() string { return fmt.Sprintf("cannot apply %s: %s", e.Change, e.Reason) }
 
+// Describe describes a change for an error or the log. It leaves out the Context, which is the application's data.
+func Describe(cc raftpb.ConfChangeI) string {
+	if v1, ok := cc.(*raftpb.ConfChange); ok {
+		return raftpb.DescribeConfChange(&raftpb.ConfChange{Id: v1.GetId(), Type: v1.GetType(), NodeId: v1.GetNodeId()})
+	}
+	v2 := cc.AsV2()
+	return raftpb.DescribeConfChange(&raftpb.ConfChangeV2{Transition: v2.GetTransition(), Changes: v2.GetChanges()})
+}
+
 // Next returns the configuration after the change cc. Every change of a configuration goes through
 // this function. It guarantees that each majority of c has a member in common with each majority of
 // the result. An illegal change has no effect, and causes an *Error.
@@ -35,7 +44,7 @@ func (e *Error) Error() string { return fmt.Sprintf("cannot apply %s: %s", e.Cha
 func (c Config) Next(cc *raftpb.ConfChangeV2) (Config, error) {
 	next, err := c.next(cc)
 	if err != nil {
-		return Config{}, &Error{Change: raftpb.DescribeConfChange(cc), Reason: err.Error()}
+		return Config{}, &Error{Change: Describe(cc), Reason: err.Error()}
 	}
 	return next, nil
 }
