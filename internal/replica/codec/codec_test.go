@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
+	"strings"
 	"testing"
 	"time"
 
@@ -56,6 +57,7 @@ func TestEncodeRefusesChangedCommands(t *testing.T) {
 		"integer in any":        {try(of[any](1)), "is int(1), but would be decoded as float64(1): give the field a concrete type"},
 		"struct in any":         {try(map[string]any{"k": Put{}}), `command["k"] is a codec.Put`},
 		"invalid text":          {try(of("a\xff")), "use a []byte"},
+		"late invalid byte":     {try(of(strings.Repeat("é", 50) + "\xffz")), `is "\xffz" from byte 100 on, but would be decoded as "` + "\ufffdz"},
 		"invalid key":           {try(map[string]int{"\xff": 1}), `without the key "\xff"`},
 		"pointer to nil":        {try(of(new([]int))), "would be decoded as nil"},
 		"seconds in an offset":  {try(of(now.In(time.FixedZone("", 61)))), "command.V is 2"},

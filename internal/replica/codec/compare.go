@@ -7,6 +7,7 @@ import (
 	"math"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -59,7 +60,26 @@ func changed(a, b reflect.Value) *fault {
 	case a.Kind() == reflect.String && !utf8.ValidString(a.String()):
 		remedy = "use a []byte for text that is not valid UTF-8"
 	}
+	if at := differsAt(a, b); at > 0 {
+		return faultf("is %.40q from byte %d on, but would be decoded as %.40q: %s", a.String()[at:], at, b.String()[at:], remedy)
+	}
 	return faultf("is %s, but would be decoded as %s: %s", describe(a), describe(b), remedy)
+}
+
+// differsAt returns where two strings begin to differ, if describe would not show that. Otherwise it returns 0.
+func differsAt(a, b reflect.Value) (at int) {
+	if a.Kind() != reflect.String || describe(a) != describe(b) {
+		return 0
+	}
+	x, y := a.String(), b.String()
+	for at < min(len(x), len(y)) {
+		_, size := utf8.DecodeRuneInString(x[at:])
+		if !strings.HasPrefix(y[at:], x[at:at+size]) || size == 1 && x[at] >= utf8.RuneSelf {
+			break
+		}
+		at += size
+	}
+	return at
 }
 
 func (c *comparer) values(a, b reflect.Value) *fault {
