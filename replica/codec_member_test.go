@@ -4,6 +4,7 @@ package replica
 
 import (
 	"encoding/json"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -63,8 +64,10 @@ func TestCommandWithUnknownFieldStopsMember(t *testing.T) {
 			require.NoError(t, err)
 			continue
 		}
-		require.ErrorAs(t, err, new(*ApplyError))
-		require.ErrorContains(t, err, "command.Fee is set")
+		var failed *ApplyError
+		require.ErrorAs(t, err, &failed)
+		require.ErrorContains(t, err, "does not know that field")
+		require.ErrorContains(t, errors.Unwrap(failed.Unwrap()), "command.Fee is set")
 	}
 }
 

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/raft/raft/internal/replica/engine"
@@ -59,28 +58,23 @@ var ErrSafeToRetry = host.ErrSafeToRetry
 // the log, so it is applied again when you restart with fixed code. To drop the command instead, use
 // [RecoverBefore].
 //
-// The error message quotes the command. The message also appears in the status, and in the errors of all other
-// calls on this member.
+// All calls on this member then fail with it, so its text has neither the command nor the value of a panic. Use
+// errors.As to get the fields.
 type ApplyError struct {
 	// Index is the log index of the command.
 	Index uint64
 	// Command is the encoded command.
 	Command []byte
-	// Reason is the value with which Apply panicked, or the error from decoding the command.
+	// Reason is the value with which Apply panicked, or the error from decoding the command. That quotes nothing
+	// either, but wraps the decoder's own error.
 	Reason any
-	// Stack is the stack trace of the panic in Apply. It is empty if the command could not be decoded.
+	// Stack is the stack trace of the panic in Apply, without the arguments of the calls. It is empty
+	// if the command could not be decoded.
 	Stack []byte
 }
 
-// maxShownCommand limits the bytes of a command in the message of an ApplyError.
-const maxShownCommand = 200
-
 func (e *ApplyError) Error() string {
-	shown, more := e.Command, ""
-	if len(shown) > maxShownCommand {
-		shown, more = shown[:maxShownCommand], "..."
-	}
-	text := fmt.Sprintf("replica: applying command %q%s at index %d: %v", shown, more, e.Index, e.Reason)
+	text := fmt.Sprintf("replica: applying command at index %d: %s", e.Index, host.Failure(*e).Why())
 	if len(e.Stack) > 0 {
 		text += fmt.Sprintf(" (fix the state machine's code and restart; or, if all members fail at this index, "+
 			"drop the command on one of them only: "+
@@ -93,14 +87,4 @@ func (e *ApplyError) Error() string {
 func (e *ApplyError) Unwrap() error {
 	err, _ := e.Reason.(error)
 	return err
-}
-
-func init() {
-	host.StackOf = func(err error) []byte {
-		var failed *ApplyError
-		if !errors.As(err, &failed) {
-			return nil
-		}
-		return failed.Stack
-	}
 }

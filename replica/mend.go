@@ -14,7 +14,8 @@ package replica
 func (m *Member[M, C, R]) ReportDamage(cause error) { m.member.ReportDamage(cause) }
 
 // ReportFlaw tells the member that its state machine, a [Resumer], cannot read part of its state. The member shows
-// a warning, but keeps serving. Call ReportFlaw(nil) once the whole state is readable again.
+// a warning, but keeps serving. Call ReportFlaw(nil) once the whole state is readable again. The text of
+// cause is treated like that of any error of the state machine: see Status.MachineError.
 //
 // If cause matches raft.ErrDataLoss, the member starts a repair, as after [Member.ReportDamage], as soon as another
 // member offers an intact state. For such a cause, ReportFlaw blocks until the repair starts, or until 10 ticks

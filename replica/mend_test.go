@@ -22,6 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/rafttest"
@@ -297,7 +298,8 @@ func TestMendWaitsAndSaysWhyIfAllAreDamaged(t *testing.T) {
 		c.Heal()
 		c.Crash(1)
 		m := c.Start(1)
-		c.unready(1, "a block is rotten.*no member.*also has a corrupt state.*delete .*replica.damaged-0")
+		c.unready(1, "no member.*also has a corrupt state.*delete .*replica.damaged-0")
+		require.Equal(t, "a block is rotten", private.Message(m.Status().MachineError))
 		time.Sleep(time.Second)
 		require.Zero(t, m.Status().Leader)
 		require.Equal(t, "its state is damaged", m.Status().Members[1].Trouble)

@@ -10,6 +10,7 @@ import (
 	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/private"
 )
 
 // Member is a member of a cluster, or of a group of a Host. M is the type of its state machine, C
@@ -197,12 +198,19 @@ func (m *Member[M, C, R]) Done() <-chan struct{} { return m.done }
 // Err returns the error that made this member stop on its own: for example an ApplyError, an error that matches
 // [ErrRemoved], or a disk error. It returns nil while the member runs. After Close, it returns nil unless the log
 // could not be closed.
+//
+// Unlike the errors of calls, those of Err, Close, Open and Start may have the state machine's own message, which may
+// quote your data. Log them, and do not send them to clients.
 func (m *Member[M, C, R]) Err() error {
 	if !notify.IsClosed(m.done) {
 		return nil
 	}
-	if !errors.Is(m.member.Err(), ErrClosed) {
-		return m.member.Err()
+	err := m.member.Err()
+	if errors.Is(err, ErrClosed) {
+		return m.host.Err()
 	}
-	return m.host.Err()
+	if failed, is := errors.Unwrap(err).(*ApplyError); is && err == private.In(err) {
+		return failed
+	}
+	return private.Reveal(err)
 }

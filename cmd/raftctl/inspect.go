@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/raft/raft/internal/phrase"
+	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/textfile"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/replica"
@@ -119,7 +120,7 @@ func newStored(machine, path string, g replica.GroupStatus) *stored {
 	}
 	for _, warning := range g.Warnings {
 		if phrase.Damaged.Begins(warning) || phrase.Flawed.Begins(warning) {
-			l.Damage = warning
+			l.Damage = strings.Replace(warning, private.Placeholder, private.Message(g.MachineError), 1) // the user can read the directory
 		} else {
 			l.Incomplete = true
 			l.Contradicted = phrase.TwoHistories.In(warning)

@@ -12,6 +12,7 @@
 //	wire       frames, greetings, tags: bytes only
 //	codec      commands to bytes and back
 //	disk       the file system of a directory
+//	private    keeps a state machine's messages out of errors and statuses
 //
 // The tests here enforce that.
 package replica

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/phrase"
+	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/replica"
 )
 
@@ -55,7 +56,7 @@ func (h *handler) call(w http.ResponseWriter, r *http.Request, m replica.AnyMemb
 	}
 	defer alive.stop() // f may panic
 	done, err := f(p.ctx)
-	err = p.explain(err)
+	err = p.explain(private.Reveal(err)) // the request was admitted
 	h.record(r, done, err)
 	return alive.answer(Result{Message: done}, err)
 }

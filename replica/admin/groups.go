@@ -30,17 +30,18 @@ func (h *handler) getGroups(w http.ResponseWriter, r *http.Request) error {
 		limit = defaultLimit
 	}
 	statuses := h.host.Status()
-	all := h.hostStatus(statuses)
+	locked := h.guard.admit(r)
+	all := h.hostStatus(statuses, locked == nil)
 	h.askForUsage(r.Context(), all.Members, statuses)
 	all.Offset = int(min(offset, uint64(len(all.Groups))))
 	all.Groups = all.Groups[all.Offset:]
 	all.Groups = all.Groups[:min(limit, uint64(len(all.Groups)))]
-	all.Locked = h.guard.admit(r)
+	all.Locked = locked
 	writeJSON(w, http.StatusOK, all)
 	return nil
 }
 
-func (h *handler) hostStatus(statuses []replica.GroupStatus) Groups {
+func (h *handler) hostStatus(statuses []replica.GroupStatus, who audience) Groups {
 	if notify.IsClosed(h.host.Done()) {
 		return Groups{Groups: []Group{}, Status: Status{
 			Level:   Critical,
@@ -50,7 +51,9 @@ func (h *handler) hostStatus(statuses []replica.GroupStatus) Groups {
 			Totals:  &Totals{},
 		}}
 	}
-	return describeHost(h.host.ID(), statuses)
+	all := describeHost(h.host.ID(), statuses)
+	who.quoteGroups(&all, statuses)
+	return all
 }
 
 // hostsOf lists the hosts of the groups. All groups know the same about the connection to a host.

@@ -12,6 +12,7 @@ import (
 	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/health"
+	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/replica"
 )
 
@@ -21,8 +22,10 @@ const lagLimit = 10_000
 
 func (h *handler) getStatus(w http.ResponseWriter, r *http.Request) error {
 	var s Status
+	locked := h.guard.admit(r)
+	who := audience(locked == nil)
 	if h.wholeHost(r) {
-		s = h.hostStatus(h.host.Status()).Status
+		s = h.hostStatus(h.host.Status(), who).Status
 		if r.URL.Query().Get("survey") == "true" {
 			liftDeadlines(w)
 			s.MustStay = h.hostMustStayInTurn(r.Context())
@@ -32,13 +35,13 @@ func (h *handler) getStatus(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return err
 		}
-		s = survey(r.Context(), m)
+		s = who.survey(r.Context(), m)
 		if h.host != nil {
 			s.Group = new(ID(group))
 		}
 		noteTwoVoters(&s)
 	}
-	s.Locked = h.guard.admit(r)
+	s.Locked = locked
 	writeJSON(w, http.StatusOK, s)
 	return nil
 }
@@ -46,13 +49,15 @@ func (h *handler) getStatus(w http.ResponseWriter, r *http.Request) error {
 // ended returns why a member has ended, or "".
 func ended(m replica.AnyMember) string {
 	if notify.IsClosed(m.Done()) {
-		return cmp.Or(m.Err(), replica.ErrClosed).Error()
+		return cmp.Or(private.Conceal(m.Err()), replica.ErrClosed).Error()
 	}
 	return ""
 }
 
 // survey asks all members, and describes their cluster.
-func survey(ctx context.Context, m replica.AnyMember) Status {
+func survey(ctx context.Context, m replica.AnyMember) Status { return audience(false).survey(ctx, m) }
+
+func (admitted audience) survey(ctx context.Context, m replica.AnyMember) Status {
 	v := look(ctx, m)
 	own, why := v.own, ended(m)
 	if own.Removed {
@@ -63,12 +68,19 @@ func survey(ctx context.Context, m replica.AnyMember) Status {
 			Asked: ID(own.ID), Level: Critical, Summary: "This member has stopped", Members: []Member{},
 			Advice: []string{"This member has stopped: " + why + ". Ask another member about the cluster."},
 		}
+		s.Advice = append(s.Advice, admitted.quote("The", m.Status().MachineError)...)
 		if phrase.OlderCopy.In(why) {
 			s.Advice = append(s.Advice, advice.Verify("member", []string{fmt.Sprint(own.ID)}, advice.VerifyLater)...)
 		}
 		return s
 	}
-	return v.withSplit(v.describe())
+	s := v.withSplit(v.describe())
+	for i, member := range s.Members {
+		if said := v.report(uint64(member.ID)); said != nil {
+			s.Members[i].Warnings = append(s.Members[i].Warnings, admitted.quote("its", said.MachineError)...)
+		}
+	}
+	return s
 }
 
 // withSplit replaces all advice if two clusters exist. The usual remedies would make one side give way.

@@ -10,8 +10,15 @@ import (
 
 // fault is an error about one part of a command.
 type fault struct {
-	path []string // steps such as ".Key" or "[3]", innermost first
-	err  error    // completes a sentence that begins with the path
+	path []step // innermost first
+	err  error  // completes a sentence that begins with the path
+}
+
+// step is a part of a path, such as ".Key" or "[3]".
+type step struct {
+	text string
+	// blank takes the place of a text that comes from the command, and not from its type.
+	blank string
 }
 
 func faultf(format string, args ...any) *fault { return &fault{err: fmt.Errorf(format, args...)} }
@@ -20,23 +27,40 @@ func faultf(format string, args ...any) *fault { return &fault{err: fmt.Errorf(f
 const maxSteps = 12
 
 func (f *fault) Error() string {
-	steps := slices.Clone(f.path)
-	slices.Reverse(steps)
+	return fmt.Sprint(f.place(func(s step) string { return s.text }), " ", f.err)
+}
+
+func (f *fault) place(text func(step) string) string {
+	var steps []string
+	for _, s := range slices.Backward(f.path) {
+		steps = append(steps, text(s))
+	}
 	if len(steps) > maxSteps {
 		steps = append(steps[:maxSteps], "...")
 	}
-	return fmt.Sprintf("command%s %v", strings.Join(steps, ""), f.err)
+	return "command" + strings.Join(steps, "")
 }
 
 func (f *fault) Unwrap() error { return f.err }
 
 func (f *fault) inField(name string) *fault {
-	f.path = append(f.path, "."+name)
+	f.path = append(f.path, step{text: "." + name})
 	return f
 }
 
+// inName is inField for a name that the type does not declare. It may be the key of a map in the sender's type.
+func (f *fault) inName(name string) *fault {
+	f.path = append(f.path, step{text: fmt.Sprintf(".%.40s", name), blank: ".(a field)"})
+	return f
+}
+
+// inElement takes an int for a position, and anything else for the key of a map.
 func (f *fault) inElement(key any) *fault {
-	f.path = append(f.path, fmt.Sprintf("[%.40s]", fmt.Sprint(key)))
+	s := step{text: fmt.Sprintf("[%.40s]", fmt.Sprint(key))}
+	if _, isPosition := key.(int); !isPosition {
+		s.blank = "[...]"
+	}
+	f.path = append(f.path, s)
 	return f
 }
 

@@ -98,7 +98,7 @@ func (s *scanner) field(l *layout, name []byte) *fault {
 		harmless = harmless && !strings.EqualFold(l.fields[i].name, string(name))
 	}
 	if !harmless {
-		return unknownField().inField(string(name))
+		return unknownField().inName(string(name))
 	}
 	s.skip()
 	return nil

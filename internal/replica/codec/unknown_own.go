@@ -80,10 +80,10 @@ func (s *ignoredSearch) object(sent, kept map[string]any) *fault {
 	for _, name := range slices.Sorted(maps.Keys(sent)) {
 		if part, ok := kept[name]; ok {
 			if bad := s.value(sent[name], part); bad != nil {
-				return bad.inField(name)
+				return bad.inName(name)
 			}
 		} else if !s.marked[name] && !s.unused(sent[name]) && !s.hasEffect(sent, name) {
-			return unknownField().inField(name)
+			return unknownField().inName(name)
 		}
 	}
 	return nil

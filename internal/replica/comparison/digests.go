@@ -1,6 +1,7 @@
 package comparison
 
 import (
+	"errors"
 	"fmt"
 )
 
@@ -50,7 +51,7 @@ func (c *Comparison) Checked(v View, index uint64, equal bool) {
 	switch {
 	case !equal:
 		own.Check = Erratic
-		c.failure = Report{Index: index, Cause: ErraticDigest}
+		c.failure = Report{Index: index, Cause: errors.New(ErraticDigest)}
 	case r.check.pairs >= mostPairs || v.Now >= r.check.since+checkTicks:
 		own.Check = Repeatable
 	default:

@@ -23,6 +23,8 @@ type Result struct {
 	Compared bool
 }
 
+var errCauseElsewhere = errors.New("see that member's logging output for the cause")
+
 // judge concludes a round.
 func (c *Comparison) judge(v View, r *round) Result {
 	result := Result{Index: r.index, Marker: r.marker}
@@ -32,7 +34,7 @@ func (c *Comparison) judge(v View, r *round) Result {
 	for _, m := range v.Members {
 		switch report := r.reports[m.ID]; {
 		case report.Outcome == Unreadable:
-			problems = append(problems, fmt.Errorf("replica: member %d cannot read its state: %s", m.ID, cmp.Or(report.Cause, "see that member's logging output for the cause")))
+			problems = append(problems, fmt.Errorf("replica: member %d cannot read its state: %w", m.ID, cmp.Or(report.Cause, errCauseElsewhere)))
 		case report.Outcome == OfDigest, report.hasSum() && r.marker == wire.MarkDigests:
 			summed = append(summed, m.ID)
 		default:

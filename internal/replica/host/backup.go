@@ -11,6 +11,7 @@ import (
 
 	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/replica/snapshot"
 )
 
@@ -58,6 +59,14 @@ func (m *Member) whyStopped(ctx context.Context) error {
 
 // Backup implements replica.Member.Backup.
 func (m *Member) Backup(ctx context.Context, w io.Writer) error {
+	err := m.backup(ctx, w)
+	if private.In(err) != nil {
+		m.group.Logger().Warn("taking a backup failed", "err", err)
+	}
+	return err
+}
+
+func (m *Member) backup(ctx context.Context, w io.Writer) error {
 	ctx = impatient(ctx) // another member may have the state
 	if err := m.catchUp(ctx); err != nil {
 		return err

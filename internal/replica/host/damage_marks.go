@@ -2,7 +2,6 @@ package host
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,6 +9,8 @@ import (
 
 	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/disk"
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/private"
 )
 
 // marks are the files that remember the damage of a group's state. Their names say all that matters, so they need no room.
@@ -51,7 +52,10 @@ func (m marks) read(kind string) (cause, err error) {
 		return nil, fmt.Errorf("replica: looking for the marker files %s: %w", m.path("*"), err)
 	}
 	line, _, _ := bytes.Cut(text, []byte("\n"))
-	return errors.New(cmp.Or(string(bytes.Trim(line, "\x00")), "the corruption was detected before the last restart")), nil
+	if line = bytes.Trim(line, "\x00"); len(line) == 0 {
+		return errors.New("the corruption was detected before the last restart"), nil
+	}
+	return engine.StoredCause(string(line)), nil
 }
 
 // has reports whether a mark is known to exist.
@@ -73,7 +77,7 @@ func (m marks) set(kind, other string, cause error) error {
 func (m marks) write(kind string, cause error) error {
 	files, name := m.me.fs, m.path(kind)
 	if f, err := files.Open(name, true); err == nil {
-		_, _ = f.WriteAt(fmt.Appendln(nil, cause), 0) // the disk may be full
+		_, _ = f.WriteAt(fmt.Appendln(nil, private.Text(cause)), 0) // the disk may be full
 		_ = errors.Join(f.Sync(), f.Close())
 	} else if m.me.giveSpare(name) != nil {
 		return fmt.Errorf("replica: %w", err)

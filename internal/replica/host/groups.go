@@ -13,6 +13,7 @@ import (
 	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/raftlog"
 )
@@ -37,7 +38,10 @@ func (h *Host) Start(ctx context.Context, group Group, machine AnyMachine, start
 	if err != nil && h.ctx.Err() != nil {
 		return nil, closedError(group.ID)
 	}
-	return m, err
+	if private.In(err) != nil {
+		ofGroup(h.logger, group.ID).Error("the member cannot start, because its state machine has failed", "err", err)
+	}
+	return m, private.Reveal(err)
 }
 
 func (h *Host) start(ctx context.Context, group Group, machine AnyMachine, started func(*Member)) (m *Member, err error) {

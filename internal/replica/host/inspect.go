@@ -8,6 +8,7 @@ import (
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/raftlog"
 )
@@ -45,6 +46,7 @@ func storedStatus(me *Identity, log *raftlog.Group) (engine.Status, error) {
 		}
 		if cause != nil {
 			s.Warnings = append(s.Warnings, fmt.Sprintf("%s (%v): if possible, run Recover on another member instead", mark.warning, cause))
+			s.MachineError = private.In(cause)
 			s.Flawed = mark.kind == markFlawed
 			break
 		}

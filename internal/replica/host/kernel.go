@@ -11,6 +11,7 @@ import (
 	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
 )
@@ -140,7 +141,7 @@ func OpenKernel(cfg Config, o KernelOptions) (_ *Kernel, err error) {
 	if k.held = k.placement.hasHeldGroup(); !k.held {
 		k.unfit = o.Unfit
 	}
-	k.logger, k.greeter = cfg.Logger.With("member", k.cfg.ID), k.newGreeter(o.Run)
+	k.logger, k.greeter = private.Logger(cfg.Logger).With("member", k.cfg.ID), k.newGreeter(o.Run)
 	return k, nil
 }
 

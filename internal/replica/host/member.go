@@ -36,6 +36,7 @@ type Member struct {
 	// pulse wakes the calls that may give up. whyFull is the function of ReportFull, or nil.
 	pulse   pulse
 	whyFull atomic.Pointer[func() error]
+	wasFull atomic.Bool // its last result was an error
 	// The mutex of the host guards view, changed and leading.
 	view    engine.View   // the current leader and members
 	changed chan struct{} // closed when the view changes; nil if no caller waits

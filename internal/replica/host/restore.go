@@ -13,6 +13,7 @@ import (
 
 	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/replica/restore"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/replica/wire"
@@ -102,7 +103,8 @@ func (m *Member) checkBackup(ctx context.Context, r io.Reader, spool *snapshot.S
 	}
 	began := time.Now()
 	state := bufio.NewReaderSize(watch(spool.Open(), "checking a backup", spool.Size()), 64<<10)
-	err = replaceState(scratch, max(1, cmp.Or(about, &snapshot.Backup{}).Index), 0, func() error { return scratch.Restore(state) })
+	err = replaceState(scratch, max(1, cmp.Or(about, &snapshot.Backup{}).Index), 0, func() error { return private.Wrap(scratch.Restore(state)) })
+	err = private.Reveal(err) // the caller owns both the input and this machine
 	switch {
 	case err == nil || m.whyStopped(ctx) != nil:
 		return time.Since(began), m.whyStopped(ctx)

@@ -9,6 +9,7 @@ import (
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/private"
 )
 
 // damage is a period in which a runner keeps all calls away from its machine.
@@ -45,7 +46,7 @@ func (r *Runner) damageFor(t *engine.Task) error {
 }
 
 // ReportDamage implements replica.Member.ReportDamage.
-func (m *Member) ReportDamage(cause error) { m.runner.ReportDamage(cause) }
+func (m *Member) ReportDamage(cause error) { m.runner.ReportDamage(private.Wrap(cause)) }
 
 // ReportDamage begins a period of damage, unless one lasts. Any goroutine may call it.
 func (r *Runner) ReportDamage(cause error) {
@@ -110,6 +111,7 @@ func (r *Runner) watched(source func() (func(io.Writer) error, error)) func() (f
 			return nil, err
 		}
 		write, err := source()
+		err = private.Wrap(err)
 		if write == nil {
 			return nil, r.noteFailedRead(err)
 		}
@@ -126,6 +128,7 @@ func (r *Runner) writeWatched(write func(io.Writer) error, w io.Writer) error {
 		ofWriter = cmp.Or(ofWriter, err)
 		return n, err
 	}))
+	err = private.WrapAfter(ofWriter, err)
 	if errors.Is(ofWriter, raft.ErrDataLoss) { // that says nothing about this state
 		return cmp.Or(err, ofWriter)
 	}

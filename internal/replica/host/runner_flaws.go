@@ -7,6 +7,7 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/replica/restore"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
@@ -47,6 +48,7 @@ func (m *Member) ReportFlaw(cause error) {
 	if r.stopped() != nil || r.Damage() != nil {
 		return
 	}
+	cause = private.Wrap(cause)
 	f, isNew := m.noteFlaw(cause)
 	if isNew {
 		_ = r.marks.write(markFlawed, cause)
@@ -165,7 +167,7 @@ func (r *Runner) applyDiscarded(e *raftpb.Entry) error {
 	r.steps.Add(1)
 	r.replayed.Store(max(r.replayed.Load(), e.Index))
 	if wire.IsCommand(e) {
-		err := call("Apply", func() error {
+		err := guard("Apply", func() error {
 			r.machine.At(e.Index, e.Term)
 			return r.machine.Apply(wire.CommandIn(e), wire.ReadTag(e.Data), nil)
 		})

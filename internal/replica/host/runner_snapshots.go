@@ -9,6 +9,7 @@ import (
 	"io"
 
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/replica/restore"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/replica/wire"
@@ -40,7 +41,7 @@ func (r *Runner) restore(info *engine.SnapshotInfo) error {
 func (r *Runner) restoreFile(stopped func() error, info *engine.SnapshotInfo) error {
 	restored := false
 	err := replaceState(r.machine, info.Index, info.Term, func() error {
-		err := r.files.Restore(stopped, info, r.machine.Restore)
+		err := r.files.Restore(stopped, info, func(state io.Reader) error { return private.Wrap(r.machine.Restore(state)) })
 		restored = err == nil
 		return err
 	})

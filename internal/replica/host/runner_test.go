@@ -11,6 +11,7 @@ import (
 
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
@@ -82,7 +83,7 @@ func perform(t *testing.T, machine AnyMachine, files *snapshot.Dir, task engine.
 func TestRestorePanicStopsMember(t *testing.T) {
 	files := testFiles(t)
 	r, events := perform(t, typed(&panickingSum{}), files, engine.Task{Restore: saveAt(t, files, 1000, false)})
-	require.ErrorContains(t, r.err, "unknown field")
+	require.ErrorContains(t, private.Reveal(r.err), "unknown field")
 	require.Error(t, r.readErr, "a read would see a half restored state")
 	require.Equal(t, 1, events, "the engine learns of it")
 }
@@ -128,7 +129,7 @@ func TestReadAfterFailedCommit(t *testing.T) {
 	} {
 		entries := []*raftpb.Entry{{Index: 1, Data: append(make([]byte, wire.TagSize), 'x')}, {Index: 2}}
 		r, _ := perform(t, typed(&failingSum{commit: commit}), testFiles(t), engine.Task{Entries: entries})
-		require.ErrorContains(t, r.err, "the database is broken", name)
+		require.ErrorContains(t, private.Reveal(r.err), "the database is broken", name)
 		c := &engine.Call{Kind: engine.CallRead, Done: make(chan struct{}, 1)}
 		if mustRun := r.Submit(engine.Task{Reads: []*engine.Call{c}}); mustRun {
 			r.Run()

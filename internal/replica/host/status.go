@@ -10,6 +10,7 @@ import (
 
 	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/private"
 )
 
 // GroupStatus has the fields of replica.GroupStatus, which describes them.
@@ -23,7 +24,7 @@ type GroupStatus struct {
 func (h *Host) Status() []GroupStatus {
 	all, _ := ask(h, func(e *engine.Engine, g *engine.Group) GroupStatus {
 		if err := g.Outline().Err; err != nil {
-			return GroupStatus{Group: g.ID(), Stopped: whyStopped(err), Status: e.Status(g)}
+			return h.stoppedStatus(g.ID(), err)
 		}
 		return GroupStatus{Group: g.ID(), Status: e.Status(g)}
 	})
@@ -35,12 +36,16 @@ func (h *Host) Status() []GroupStatus {
 	h.mu.Lock()
 	for _, id := range groups {
 		if !asked[id] {
-			all = append(all, GroupStatus{Group: id, Stopped: whyStopped(h.endings[id]), Status: engine.Status{ID: h.cfg.ID}})
+			all = append(all, h.stoppedStatus(id, h.endings[id]))
 		}
 	}
 	h.mu.Unlock()
 	slices.SortFunc(all, func(a, b GroupStatus) int { return cmp.Compare(a.Group, b.Group) })
 	return all
+}
+
+func (h *Host) stoppedStatus(group uint64, err error) GroupStatus {
+	return GroupStatus{Group: group, Stopped: whyStopped(err), Status: engine.Status{ID: h.cfg.ID, MachineError: private.In(err)}}
 }
 
 // whyStopped describes why a group does not run, given the error that has ended it or kept it from
@@ -75,11 +80,7 @@ func (h *Host) noteEnd(g *engine.Group, err error) {
 	case errors.Is(err, engine.ErrRemoved):
 		level = slog.LevelInfo
 	}
-	args := []any{"err", err}
-	if stack := StackOf(err); len(stack) > 0 {
-		args = append(args, "stack", string(stack))
-	}
-	g.Logger().Log(h.ctx, level, "the member has stopped", args...)
+	g.Logger().Log(h.ctx, level, "the member has stopped", "err", err)
 }
 
 // askedTogether limits the groups that the function ask visits in one event, so that the worker can

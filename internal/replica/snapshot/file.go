@@ -208,7 +208,7 @@ func (s *snapshotReader) next() error {
 	size := binary.LittleEndian.Uint32(head)
 	crc := binary.LittleEndian.Uint32(head[4:])
 	if size > snapshotBlock {
-		return fmt.Errorf("%w: a block of %d bytes exceeds the maximum block size", s.damage, size)
+		return fmt.Errorf("%w: a block exceeds the maximum block size", s.damage) // that size may be bytes of the state
 	}
 	data := s.buf[blockHeader : blockHeader+size]
 	if _, err := io.ReadFull(s.r, data); err != nil {

@@ -89,7 +89,7 @@ func TestSnapshotFailureLeavesNoFile(t *testing.T) {
 		"panic": func(io.Writer) error { panic(broken) },
 	} {
 		_, err := d.Save(&engine.SnapshotInfo{Index: 5, Term: 2, Members: testMembers}, write)
-		require.ErrorContains(t, err, "broken", name)
+		require.ErrorIs(t, err, broken, name)
 		left, err := os.ReadDir(d.path)
 		require.NoError(t, err)
 		assert.Empty(t, left, name)

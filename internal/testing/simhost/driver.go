@@ -3,6 +3,7 @@ package simhost
 import (
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/private"
 )
 
 // driver is the host.Driver of a Host. It keeps slow work until the simulator asks for it.
@@ -38,5 +39,5 @@ func (d driver) ViewChanged(e engine.ViewChanged) { d.members[e.Group].view = e.
 
 func (d driver) Ended(e engine.GroupEnded) {
 	m := d.members[e.Group]
-	m.err, m.lastWrite, m.view.Leads = e.Err, d.writer.submitted, Leadership{}
+	m.err, m.lastWrite, m.view.Leads = private.Reveal(e.Err), d.writer.submitted, Leadership{}
 }

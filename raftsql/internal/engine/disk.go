@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftsql/internal/pages"
 )
@@ -115,7 +115,7 @@ func (s *shortage) await() (again bool) {
 	return s.patient.Load()
 }
 
-var errWaitsForRoom = errors.New("the database is waiting for disk space to apply a change or a snapshot: " +
+const errWaitsForRoom = private.Fixed("the database is waiting for disk space to apply a change or a snapshot: " +
 	"finish long-running reads, or free disk space")
 
 // err returns nil unless the machine waits.
