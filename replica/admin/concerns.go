@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/raft/raft/internal/advice"
+	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/health"
 )
 
@@ -83,5 +84,14 @@ func hasRemedy(lines []string, warning string) bool {
 	_, remedy := health.CutRemedy(warning)
 	return remedy != "" && slices.ContainsFunc(lines, func(line string) bool {
 		return strings.Contains(line, remedy) || strings.Contains(line, health.SharedRemedy(remedy))
+	})
+}
+
+// dropRepetition removes a warning that only adds a remedy to the Problem. The advice has that remedy.
+// A flaw always stays, because the guards of raftctl look for it.
+func (m *Member) dropRepetition() {
+	m.Warnings = slices.DeleteFunc(m.Warnings, func(warning string) bool {
+		fact, remedy := health.CutRemedy(warning)
+		return remedy != "" && strings.HasSuffix(m.Problem, fact) && !phrase.Flawed.Begins(warning)
 	})
 }

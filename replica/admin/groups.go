@@ -237,6 +237,7 @@ func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
 			}
 		} else if m.ID == all.Asked {
 			all.Members[i].Warnings = slices.Sorted(maps.Keys(warnings))
+			all.Members[i].dropRepetition()
 		}
 	}
 	troubles := advice.Troubles("host", in[StateSilent], in[StateUnfit], in[StateImpaired])
@@ -255,7 +256,9 @@ func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
 		if hasRemedy(all.Advice, warning) {
 			warning, _ = health.CutRemedy(warning)
 		}
-		all.Advice = append(all.Advice, "This host: "+warning)
+		if !slices.ContainsFunc(all.Advice, func(line string) bool { return strings.Contains(line, warning) }) {
+			all.Advice = append(all.Advice, "This host: "+warning)
+		}
 	}
 	all.addNotices(healthy, statuses)
 	return all

@@ -31,6 +31,8 @@ var (
 type sum struct {
 	Total int
 	delay *atomic.Int64
+	// failure is the error of Snapshot.
+	failure error
 }
 
 func newSum(string) *sum { return &sum{delay: new(atomic.Int64)} }
@@ -43,7 +45,7 @@ func (s *sum) Apply(n int) int {
 
 func (s *sum) Snapshot() (func(io.Writer) error, error) {
 	state := *s
-	return func(w io.Writer) error { return json.NewEncoder(w).Encode(state) }, nil
+	return func(w io.Writer) error { return json.NewEncoder(w).Encode(state) }, s.failure
 }
 
 func (s *sum) Restore(r io.Reader) error { return json.NewDecoder(r).Decode(s) }

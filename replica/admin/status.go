@@ -76,6 +76,7 @@ func (admitted audience) survey(ctx context.Context, m replica.AnyMember) Status
 	}
 	s := v.withSplit(v.describe())
 	for i, member := range s.Members {
+		s.Members[i].dropRepetition()
 		if said := v.report(uint64(member.ID)); said != nil {
 			s.Members[i].Warnings = append(s.Members[i].Warnings, admitted.quote("its", said.MachineError)...)
 		}

@@ -257,3 +257,19 @@ func TestExpelledMemberAdvisesNoRecovery(t *testing.T) {
 		require.NotContains(t, advice, "raftctl recover")
 	})
 }
+
+func TestFailedSnapshotIsNamedOnceAndAdvisedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const fact = "it cannot write a snapshot"
+		c := newCluster(t)
+		c.machine(3).failure = errors.New("no quota")
+		require.Error(t, c.Member(3).Snapshot(t.Context()))
+		time.Sleep(time.Second)
+		s := c.on(1).status()
+		m := memberAt(t, s, c.Address(3))
+		require.Contains(t, m.Problem, fact)
+		require.Equal(t, []string{"its state machine's message: no quota"}, m.Warnings)
+		require.Equal(t, 1, strings.Count(strings.Join(s.Advice, " "), fact), s.Advice)
+		require.Contains(t, strings.Join(s.Advice, " "), "see its log", "the remedy stays")
+	})
+}
