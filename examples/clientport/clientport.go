@@ -25,7 +25,8 @@ import (
 )
 
 // InsecureUsage describes the flag -insecure.
-const InsecureUsage = "allow addresses beyond loopback without TLS or tokens: anyone who reaches them can read and write"
+const InsecureUsage = "allow addresses beyond loopback without TLS or tokens: anyone who reaches them can read and write. " +
+	"The bootstrap of a new cluster still needs RAFT_TOKEN"
 
 const minTokenBytes = 16
 
