@@ -139,7 +139,11 @@ func run(ctx context.Context, cfg replica.Config, clients, certificates string) 
 	operators := admin.Handler(member, admin.Options{Token: port.AdminToken, Restore: restore})
 	failed := make(chan error, 1)
 	go func() { failed <- port.Serve(port.Routes(handler(member), operators)) }()
-	log.Printf("to increment a counter, run: curl -X POST '%s/visits?by=2'", port.URL)
+	if cfg.TLS == nil {
+		log.Printf("to increment a counter, run: curl -X POST '%s/visits?by=2'", port.URL)
+	} else { // a client needs the CA's certificate, and usually a token
+		log.Printf("serving clients at %s", port.URL)
+	}
 	select {
 	case <-ctx.Done():
 	case <-member.Done():

@@ -86,7 +86,11 @@ func run(ctx context.Context, cfg replica.Config, port *clientport.Port, shell b
 	} else {
 		go func() { archived <- archive.Run(archiving, db, archive.Dir(*archiveDir), archive.Options{}) }()
 	}
-	log.Printf("to add a job, type: curl -d hello %s/jobs", port.URL)
+	if cfg.TLS == nil {
+		log.Printf("to add a job, type: curl -d hello %s/jobs", port.URL)
+	} else { // a client needs the CA's certificate, and usually a token
+		log.Printf("serving clients at %s", port.URL)
+	}
 	select {
 	case <-ctx.Done():
 	case <-db.Member().Done():
