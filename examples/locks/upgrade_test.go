@@ -150,7 +150,7 @@ func TestUpgradeKeepsDataOfVersion0(t *testing.T) {
 		require.NoError(t, c.openFormer(3))
 		require.Error(t, c.former[3].Read(c.soon(), func(*formerLocks) {}))
 		<-c.former[3].Done()
-		require.ErrorContains(t, c.former[3].Err(), "Elapsed", "a member that was forgotten stops")
+		require.ErrorContains(t, c.former[3].Err(), "does not know that field", "a member that was forgotten stops")
 
 		c.runPresent(3)
 		c.runPresent(4)
