@@ -476,6 +476,7 @@ func (e *encoder) progress(r *raft, p *progress.Progress) {
 	e.flag(p.RecentActive || p.ID == r.id)
 	e.flag(p.ProbeSent)
 	e.flag(p.LargeProbe)
+	e.flag(p.Suspected)
 	e.flag(p.Due)
 	e.until(p.RepeatAt, r.clock.now)
 	e.number(p.SentCommit)

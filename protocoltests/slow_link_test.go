@@ -2,6 +2,7 @@ package protocoltests
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -107,6 +108,23 @@ func TestLimitsInflightAfterReportOfLoss(t *testing.T) {
 			l.tick(1)
 			l.drain()
 			require.Len(t, l.members[3].log, linkEntries, "one heartbeat is enough")
+			require.Equal(t, linkWindow, l.most)
+		})
+	}
+}
+
+// On a link that loses many messages, the probe may be lost too.
+func TestLimitsRejectionAfterReportNeedsNoProbe(t *testing.T) {
+	for lost := range linkWindow/linkEntry - 1 {
+		t.Run(fmt.Sprint("append ", lost, " is lost"), func(t *testing.T) {
+			l := newSlowLink(t)
+			l.queue = slices.Delete(l.queue, lost, lost+1)
+			l.members[1].ReportUnreachable(3)
+			sent := len(l.queue)
+			l.tick(1)
+			l.queue = l.queue[:sent]
+			l.drain()
+			require.Len(t, l.members[3].log, linkEntries)
 			require.Equal(t, linkWindow, l.most)
 		})
 	}
