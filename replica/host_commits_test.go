@@ -102,3 +102,34 @@ func TestReplaysThatWaitForAnotherGroupEnd(t *testing.T) {
 		do(members[:groups-1], 1, commands+1)
 	})
 }
+
+// A Commit may sync a disk, so small batches would make a group slow.
+func TestHostCommitsMuchBesideStuckGroups(t *testing.T) {
+	tier.LongWithRace(t)
+	for name, tt := range map[string]struct{ groups, size int }{
+		"a few with large commands": {groups: 3, size: 12 * mib},
+		"more, with smaller ones":   {groups: 12, size: 3 * mib},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			host := rafttest.NewNetwork(t, 1).StartHost(1)
+			released := make(chan struct{})
+			defer close(released)
+			for id := range uint64(tt.groups) {
+				m, err := replica.Start(t.Context(), host, replica.Group{ID: id + 1}, &padded{apply: func() { <-released }})
+				require.NoError(t, err)
+				m.Submit(t.Context(), make([]byte, tt.size))
+				time.Sleep(time.Second)
+			}
+			m, err := replica.Start(t.Context(), host, replica.Group{}, tapeOptions{committing: 10 * time.Millisecond}.new(t))
+			require.NoError(t, err)
+			record(t, m, 1)
+			began := time.Now()
+			for range 511 {
+				m.Submit(t.Context(), make([]byte, 4<<10))
+			}
+			_, err = m.Do(within(t, time.Minute), make([]byte, 4<<10))
+			require.NoError(t, err)
+			assert.Less(t, time.Since(began), 200*time.Millisecond, "for 2 MiB")
+		})
+	}
+}

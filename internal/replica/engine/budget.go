@@ -5,7 +5,8 @@ package engine
 // one budget:
 //   - A group may have an eighth of what the others leave free. The more groups are busy, the smaller are their batches.
 //   - It may always have a small batch, or one entry of any size. No fact tells a busy state machine from one that is
-//     stuck, or waits for this very group. So no group may depend on another one to give its share back.
+//     stuck, or waits for this very group. So no group may depend on another one to give its share back. The fewer
+//     groups a host has, the larger is that batch.
 //   - With large entries, those alone would fill the memory at a restart. So while the budget is used up, a group that
 //     replays its log gets none. For the reason above, each tick lets an eighth of the budget pass anyway.
 
@@ -15,6 +16,8 @@ const (
 	// A group may have 1/budgetShares of the free budget, and at least 1/smallShares of the whole one.
 	budgetShares = 8
 	smallShares  = 4096
+	// It may also have an equal part of 1/assuredShares of the whole budget.
+	assuredShares = 4
 	// An engine tells the others of its use when that has changed by 1/publishedShares of the budget.
 	publishedShares = 512
 

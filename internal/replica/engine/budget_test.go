@@ -152,7 +152,7 @@ func TestStuckGroupsDoNotBlockAnother(t *testing.T) {
 	}{
 		"catching up":                     {size: 400},
 		"catching up with large commands": {size: groupBacklog},
-		"a restart":                       {size: 400, restarts: true, ticks: 2},
+		"a restart":                       {size: 400, restarts: true, ticks: 3},
 		"a restart with large commands":   {size: groupBacklog, restarts: true, ticks: budgetGroups},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -18,9 +18,11 @@ func (s *share) use(b *budget, bytes int64) {
 }
 
 // allowed returns how much the group may have, given what the others have.
-func (s *share) allowed(b *budget) int64 {
+func (s *share) allowed(e *Engine) int64 {
+	b := &e.budget
+	groups := max(1, int64(len(e.groups))*int64(e.cfg.Workers)) // the engines have about equally many
 	free := b.size - (b.hostUses() - s.used)
-	return max(free/budgetShares, b.size/smallShares, 1)
+	return max(free/budgetShares, b.size/assuredShares/groups, b.size/smallShares, 1)
 }
 
 // limitApplying is called before each Ready. It brings the group's share and its limit up to date.
@@ -31,9 +33,9 @@ func (s *share) limitApplying(n *node, persistent, replays bool) {
 	case replays && b.hostUses() >= b.ceiling:
 		s.limit = 0
 	case persistent:
-		s.limit = min(s.allowed(b), mostApplying)
+		s.limit = min(s.allowed(n.engine), mostApplying)
 	default:
-		s.limit = min(s.allowed(b), MostApplyingOfMany)
+		s.limit = min(s.allowed(n.engine), MostApplyingOfMany)
 	}
 	core.SetApplyLimit(uint64(s.limit))
 }
@@ -42,7 +44,7 @@ func (s *share) limitApplying(n *node, persistent, replays bool) {
 // and returns the new result of Group.IsRationed.
 func (s *share) holdBacklog(n *node) (rationed bool) {
 	// A member that catches up would otherwise keep in memory all that its state machine may not have yet.
-	backlog := corehooks.Of(n.rn).TrimBacklog(uint64(s.allowed(&n.engine.budget)))
+	backlog := corehooks.Of(n.rn).TrimBacklog(uint64(s.allowed(n.engine)))
 	s.waits = backlog && s.limit == 0
 	return backlog && s.limit < MostApplyingOfMany
 }
