@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
-	"unicode/utf8"
 )
 
 // Placeholder stands for the message in the text of an Error.
@@ -56,7 +55,7 @@ func WrapAfter(ours, err error) error {
 	case nil, *Error, Fixed:
 		return err
 	}
-	e := &Error{text: Placeholder, message: messageOf(err), cause: err}
+	e := &Error{text: Placeholder, message: MessageOf(err), cause: err}
 	if ours != nil {
 		e.text = ours.Error()
 	}
@@ -69,18 +68,18 @@ func WrapAfter(ours, err error) error {
 
 // FromText returns the Error for a message that was stored, or that another member has sent.
 func FromText(message string) error {
-	return &Error{text: Placeholder, mask: Placeholder, message: cut(message)}
+	return &Error{text: Placeholder, mask: Placeholder, message: MessageOf(message)}
 }
 
 // Panic describes the current panic of a method. Call it in the deferred function.
 func Panic(method string, reason any) error {
 	cause, _ := reason.(error)
-	return &Error{text: method + " panicked: " + Placeholder, mask: Placeholder, message: messageOf(reason), stack: Stack(), cause: cause}
+	return &Error{text: method + " panicked: " + Placeholder, mask: Placeholder, message: MessageOf(reason), stack: Stack(), cause: cause}
 }
 
 // Around adds the value of a panic to an error that holds the stack, and whose text has the Placeholder.
 func Around(err error, reason any, stack []byte) error {
-	return &Error{text: err.Error(), mask: Placeholder, message: messageOf(reason), stack: stack, cause: err, causeHasStack: true}
+	return &Error{text: err.Error(), mask: Placeholder, message: MessageOf(reason), stack: stack, cause: err, causeHasStack: true}
 }
 
 // mostFrames limits a stack trace, as the runtime does.
@@ -96,35 +95,4 @@ func Stack() (trace []byte) {
 		trace = fmt.Appendf(trace, "%s(...)\n\t%s:%d\n", f.Function, f.File, f.Line)
 	}
 	return trace
-}
-
-// messageOf does not copy all of a long text.
-func messageOf(reason any) (message string) {
-	defer func() {
-		if recover() != nil { // package fmt describes a method that panics
-			message = cut(fmt.Sprint(reason))
-		}
-	}()
-	switch reason := reason.(type) {
-	case string:
-		return cut(reason)
-	case error:
-		return cut(reason.Error())
-	case []byte:
-		return cut(string(reason))
-	}
-	return cut(fmt.Sprint(reason))
-}
-
-// cut limits a text to MaxMessage bytes. It splits no character.
-func cut(text string) string {
-	if len(text) <= MaxMessage {
-		return text
-	}
-	note := fmt.Sprintf("... (cut from %d bytes)", len(text))
-	end := MaxMessage - len(note)
-	for least := end - utf8.UTFMax; end > least && !utf8.RuneStart(text[end]); {
-		end--
-	}
-	return text[:end] + note
 }
