@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/raftsql/internal/command"
 )
 
@@ -38,7 +39,7 @@ func (db *DB) repeat(ctx context.Context, name string, period time.Duration) {
 		case mayPass(err):
 			due = min(period, time.Second)
 		default:
-			db.log.Error("a periodic command has failed", "command", name, "err", err)
+			db.log.Error("a periodic command has failed", "command", name, "err", private.Wrap(err))
 		}
 		_ = notify.Sleep(leading, due-time.Since(began)+time.Millisecond)
 	}

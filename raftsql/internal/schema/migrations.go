@@ -6,12 +6,16 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/raftsql/internal/driver"
+	"github.com/raft/raft/replica"
 )
 
 // The library makes each of its tables when it first needs it.
@@ -39,13 +43,22 @@ func Up(migration string) string {
 type EditedError struct{ error }
 
 // RequireSame returns an error if a migration was edited. It ignores white space, which editors and git may change.
+// The error quotes neither text: all callers get it, and a migration may insert a password.
 func RequireSame(number int, done, given string) error {
-	plain := func(text string) string { return strings.Join(strings.Fields(strings.TrimPrefix(text, "\ufeff")), " ") }
-	if plain(done) == plain(given) {
+	left, line, same := strings.Fields(strings.TrimPrefix(done, "\ufeff")), 0, true
+	for text := range strings.Lines(strings.TrimPrefix(given, "\ufeff")) {
+		line++
+		words := strings.Fields(text)
+		if same = len(words) <= len(left) && slices.Equal(words, left[:len(words)]); !same {
+			break
+		}
+		left = left[len(words):]
+	}
+	if same && len(left) == 0 {
 		return nil
 	}
-	return EditedError{fmt.Errorf("raftsql: migration %d was edited: the database has run %.300q, but the program has %.300q. Put the former text back, and append a new migration",
-		number, plain(done), plain(given))}
+	return EditedError{fmt.Errorf("raftsql: migration %d was edited: the database has run a text that differs in line %d. "+
+		"Put back the former text, which is in the table raftsql_migrations, and append a new migration", number, max(1, line))}
 }
 
 // column returns the only column of all rows.
@@ -122,6 +135,9 @@ func (m Migrations) apply(tx *sql.Tx, i int) error {
 	_, err := tx.Exec(Up(m[i]))
 	if err == nil {
 		err = tx.QueryRow(orphans).Scan(&after)
+	}
+	if !errors.Is(err, replica.ErrNoEffect) && !errors.Is(err, replica.ErrUnknownOutcome) {
+		err = private.Wrap(err) // SQLite may quote the statement or a stored value
 	}
 	if err == nil && after > before {
 		err = fmt.Errorf("the migration leaves %d rows that violate a FOREIGN KEY constraint (the reference leads nowhere); "+

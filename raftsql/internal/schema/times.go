@@ -30,9 +30,9 @@ func OtherTimes(tx *sql.Tx) (string, error) {
 			}
 			for _, text := range texts {
 				if form := formOf(text); form != "" {
-					return fmt.Sprintf("the column %q of %q has times like %q, "+
+					return fmt.Sprintf("the column %q of %q has times in the format %s, "+
 						"which would compare wrongly with the time format that this application writes: "+
-						"call App.WriteTimes(raftsql.%s) before Open", name, table, text, form), nil
+						"call App.WriteTimes(raftsql.%[3]s) before Open", name, table, form), nil
 				}
 			}
 		}
