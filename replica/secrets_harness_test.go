@@ -200,6 +200,7 @@ func newVaults(t *testing.T, onHosts bool, third vaultOpener) *vaults {
 	for id := uint64(1); id <= 3; id++ {
 		c.parts[id] = &vaultParts{faults: map[string]func() error{}, state: fmt.Sprint(secrets.Text, " ", secrets.Number)}
 		require.NoError(t, c.start(id))
+		c.Directory(c.Disk(id), c.Dir(id))
 	}
 	require.NoError(t, c.call(func(ctx context.Context) error { return c.members[1].Lead(ctx, 1) }))
 	require.NoError(t, c.call(c.members[3].calls["Read"]))

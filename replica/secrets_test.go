@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,6 +37,18 @@ type vaultLogin struct {
 	Pin      int8
 	From     netip.Addr
 	Sessions map[string]struct{ Age int }
+}
+
+// vaultToken is a command whose own decoder quotes its input.
+type vaultToken struct{}
+
+func (vaultToken) MarshalBinary() ([]byte, error) { return []byte("{}"), nil }
+
+func (*vaultToken) UnmarshalBinary(data []byte) error {
+	if string(data) != "{}" {
+		return fmt.Errorf("invalid token %q", data)
+	}
+	return nil
 }
 
 // leak is a failure of member 3.
@@ -104,6 +117,7 @@ func leaksOfCommands() (all []leak) {
 		{"a wrong type below a key", `{"Sessions":{"` + key + `":{"Age":"` + key + `"}}}`, "does not fit the type int", login},
 		{"a number out of range", `{"Pin":` + number + `}`, "does not fit the type int8", login},
 		{"an error of UnmarshalText", `{"From":"` + key + `"}`, "is no valid encoding", login},
+		{"an error of UnmarshalBinary", key, "is no valid encoding", vaultOf(vaultToken{})},
 		{"no JSON", key, "is no valid encoding", login},
 		{"no protobuf", "\xff" + key, "is no valid encoding", vaultOf(&structpb.Struct{})},
 		{"an unknown protobuf field below a key", string(inMap), "field 99 of google.protobuf.Value", vaultOf(&structpb.Struct{})},
@@ -155,12 +169,33 @@ func leaksOfMethods() (all []leak) {
 	return append(all,
 		leak{"At panics", inMemory, breaking("At", vaultPanics, again), []string{"At panicked: " + secrets.Message}, []int{3}},
 		leak{"Pin panics", vaultOnDisk, breaking("Pin", vaultPanics, snapshotting), []string{"panicked: " + secrets.Message}, nil},
+		leak{"the reader of Pin fails", vaultOnDisk, readingPin(vaultFails, 0), []string{secrets.Message}, nil},
+		leak{"the reader of Pin panics", vaultOnDisk, readingPin(vaultPanics, 0), []string{secrets.Message + ".* stack=.*vaultPanics"}, nil},
+		leak{"the reader of Pin fails in a transfer", vaultOnDisk, readingPin(vaultFails, 2), []string{secrets.Message}, nil},
+		leak{"the reader of Pin panics in a transfer", vaultOnDisk, readingPin(vaultPanics, 2), []string{secrets.Message + ".* stack=.*vaultPanics"}, nil},
 		leak{"Commit finds corruption", vaultOnDisk, breaking("Commit", vaultIsCorrupt, isolating, notResuming, again), []string{"is corrupt.*" + secrets.Message}, []int{1, 3}},
 		leak{"ResumeDamaged fails", vaultOnDisk, breaking("ResumeDamaged", vaultFails, isolating, damaged), []string{"failed to resume.*" + secrets.Message}, []int{1, 3}},
 		leak{"damage after a restart", inMemory, breaking("", nil, isolating, damaged, restarting), []string{"state of this member is corrupt.*" + secrets.Message}, []int{1, 3}},
 		leak{"a flaw", vaultOnDisk, func(c *vaults) { c.members[3].reporter.ReportFlaw(errVault) }, []string{"cannot be read.*" + secrets.Message}, []int{1, 3}},
 		leak{"a full state machine", vaultOnDisk, waitingForRoom, []string{"waiting for disk space.*" + secrets.Message}, nil},
 	)
+}
+
+// readingPin returns a cause in which member 1 needs the state of member 3, whose reader fails after some reads.
+// Measuring the state takes two.
+func readingPin(fault func() error, after int64) func(*vaults) {
+	return func(c *vaults) {
+		var reads atomic.Int64
+		breaking("the reader of Pin", func() error {
+			if reads.Add(1) > after {
+				return fault()
+			}
+			return nil
+		}, isolating)(c)
+		require.NoError(c.t, c.call(func(ctx context.Context) error { return c.members[1].Lead(ctx, 3) }))
+		c.members[1].reporter.ReportDamage(io.ErrUnexpectedEOF)
+		time.Sleep(10 * time.Second)
+	}
 }
 
 func waitingForRoom(c *vaults) {
@@ -268,6 +303,34 @@ func TestNoFailureShowsASecret(t *testing.T) {
 					for _, pattern := range l.logged {
 						assert.Regexp(t, pattern, c.Log())
 					}
+				})
+			})
+		}
+	}
+}
+
+func TestNoOutageShowsADirectoryID(t *testing.T) {
+	for name, cause := range map[string]func(*vaults){
+		"a healthy cluster": func(*vaults) {},
+		"no majority":       func(c *vaults) { c.CutOff(3); c.CutOff(2) },
+		"a removed member": func(c *vaults) {
+			require.NoError(c.t, c.call(func(ctx context.Context) error { return c.members[1].Remove(ctx, 3) }))
+		},
+		"a lost disk": func(c *vaults) {
+			require.NoError(c.t, c.Stop(3))
+			c.Wipe(3)
+			require.NoError(c.t, c.start(3))
+			c.Directory(c.Disk(3), c.Dir(3))
+		},
+	} {
+		for where, onHosts := range map[string]bool{"Member": false, "Host": true} {
+			t.Run(name+"/"+where, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c := newVaults(t, onHosts, vaultOf([]byte("{}")))
+					cause(c)
+					time.Sleep(10 * time.Second)
+					c.searchAll()
+					c.Public("the log", c.Log())
 				})
 			})
 		}

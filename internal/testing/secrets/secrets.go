@@ -7,14 +7,19 @@ package secrets
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/raft/raft/internal/replica/disk"
+	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
 )
@@ -24,6 +29,8 @@ type Search struct {
 	t      testing.TB
 	log    logBuffer
 	logger *slog.Logger
+	// proofs are the directory ids of the members.
+	proofs []form
 }
 
 // New returns a Search. That searches the log when the test ends, so call New before you start members.
@@ -36,6 +43,17 @@ func New(t testing.TB) *Search {
 
 // Configure makes a member or a host write to the searched log, at all levels.
 func (s *Search) Configure(cfg *replica.Config) { cfg.Logger = s.logger }
+
+// Directory makes Public search for the id of a data directory, too. That id proves membership.
+func (s *Search) Directory(files raftlog.FS, dir string) {
+	s.t.Helper()
+	var identity struct{ Life string }
+	data, err := disk.ReadFile(files, filepath.Join(dir, "identity.json"))
+	if err = errors.Join(err, json.Unmarshal(data, &identity)); err != nil || identity.Life == "" {
+		s.t.Fatalf("%s has no directory id: %v", dir, err)
+	}
+	s.proofs = append(s.proofs, formsOf("directory id", identity.Life)...)
+}
 
 // Log returns the logging output so far.
 func (s *Search) Log() string {
@@ -64,8 +82,7 @@ func (s *Search) Guarded(name string, output any) {
 // Public searches an output that anyone may get, such as the error of another caller.
 func (s *Search) Public(name string, output any) {
 	s.t.Helper()
-	s.search(name, output, dataForms)
-	s.search(name, output, messageForms)
+	s.search(name, output, slices.Concat(dataForms, messageForms, s.proofs))
 }
 
 // search prints an error as text. It also encodes any other value as JSON.
@@ -101,6 +118,7 @@ const token = "the-token-of-the-operator"
 
 // Handlers searches all routes that read, on handlers with a token, with Authorize, and with neither. It asks with and
 // without permission, and also for each of the given groups. It returns the statuses that it has got with the token.
+// It also searches the refusals of the other routes.
 func (s *Search) Handlers(name string, handler func(admin.Options) http.Handler, groups ...uint64) (admitted string) {
 	s.t.Helper()
 	queries := []string{"?"}
@@ -116,6 +134,9 @@ func (s *Search) Handlers(name string, handler func(admin.Options) http.Handler,
 	for kind, o := range map[string]admin.Options{"a token": {Token: token}, "Authorize": {Authorize: authorize}, "no guard": {}} {
 		o.Logger = s.logger
 		h := handler(o)
+		for _, query := range queries {
+			s.refusals(name+", with "+kind, h, query)
+		}
 		for _, route := range []string{"health", "ready", "ok-to-stop", "metrics", "status", "groups"} {
 			for _, query := range queries {
 				where := fmt.Sprintf("%s, with %s: GET %s%s", name, kind, route, query)
@@ -136,9 +157,26 @@ func (s *Search) Handlers(name string, handler func(admin.Options) http.Handler,
 	return admitted
 }
 
-// get returns the header and the body of a response.
+// refusals searches what the remaining routes tell a caller without permission.
+func (s *Search) refusals(name string, h http.Handler, query string) {
+	s.t.Helper()
+	for method, paths := range map[string][]string{
+		http.MethodGet:  {"", "backup", "download", "progress"},
+		http.MethodPost: {"bootstrap", "add", "replace", "remove", "move", "lead", "snapshot", "verify", "restore", "shell", "ticket"},
+	} {
+		for _, path := range paths {
+			s.Public(fmt.Sprintf("%s: %s %s%s", name, method, path, query), s.send(h, method, path+query, ""))
+		}
+	}
+}
+
 func (s *Search) get(h http.Handler, path, token string) string {
-	r := httptest.NewRequestWithContext(s.t.Context(), http.MethodGet, "http://localhost/"+path, nil)
+	return s.send(h, http.MethodGet, path, token)
+}
+
+// send returns the header and the body of a response.
+func (s *Search) send(h http.Handler, method, path, token string) string {
+	r := httptest.NewRequestWithContext(s.t.Context(), method, "http://localhost/"+path, nil)
 	if token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
 	}

@@ -5,10 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
 )
@@ -64,6 +68,12 @@ func TestSearchKnowsWhoMaySeeWhat(t *testing.T) {
 			})
 		}
 	}
+	const dirID = "7KQ2WMXH4TZB6RJD3NCV5YLPGF"
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "identity.json"), []byte(`{"Life":"`+dirID+`"}`), 0o600))
+	withDirectory := func(show func(*Search)) func(*Search) {
+		return func(s *Search) { s.Directory(raftlog.OS(), dir); show(s) }
+	}
 	for name, test := range map[string]struct {
 		show func(*Search)
 		leak bool
@@ -76,6 +86,9 @@ func TestSearchKnowsWhoMaySeeWhat(t *testing.T) {
 		"a message in an open status":    {serves("/status", Message, false), true},
 		"a message in a guarded probe":   {serves("/health", Message, true), true},
 		"a message in guarded metrics":   {serves("/metrics", Message, true), true},
+		"a message in a refusal":         {serves("/restore", Message, false), true},
+		"a directory id in a probe":      {withDirectory(serves("/health", dirID, false)), true},
+		"a directory id for the token":   {withDirectory(serves("/status", dirID, true)), false},
 		"another text in an open status": {serves("/status", "ok", false), false},
 	} {
 		assert.Equal(t, test.leak, finds(t, test.show), name)
