@@ -80,7 +80,7 @@ func (f *File) Text(limit int) (string, error) {
 		least /= 2 // UTF-16
 	}
 	if least <= int64(limit) {
-		if text, err := ReadFrom(f.file.Name(), f, limit); !errors.Is(err, ErrTooLarge) {
+		if text, err := read(f.file.Name(), f, limit, int(min(info.Size(), int64(limit)))); !errors.Is(err, ErrTooLarge) {
 			return text, err
 		}
 	}
@@ -90,12 +90,35 @@ func (f *File) Text(limit int) (string, error) {
 // ReadFrom returns the text of r as UTF-8, without a byte-order mark. It keeps the line ends. The limit counts the bytes
 // of the result, so it is the same for each encoding. Errors begin with name.
 func ReadFrom(name string, r io.Reader, limit int) (string, error) {
+	expected := 0
+	if text, is := r.(*strings.Reader); is {
+		expected = min(text.Len(), limit)
+	}
+	return read(name, r, limit, expected)
+}
+
+// read needs no second copy of a text that has at most the expected bytes.
+func read(name string, r io.Reader, limit, expected int) (string, error) {
 	decoded := transform.NewReader(r, transform.Chain(unicode.BOMOverride(transform.Nop), encoding.UTF8Validator))
-	// Stopping at a NUL refuses binary data at once, whatever the limit.
-	text, err := bufio.NewReader(io.LimitReader(decoded, int64(limit)+1)).ReadString(0)
-	switch {
-	case len(text) > limit:
+	in := bufio.NewReader(io.LimitReader(decoded, int64(limit)+1))
+	var first strings.Builder
+	var rest []string
+	first.Grow(expected)
+	size, err := 0, bufio.ErrBufferFull
+	for err == bufio.ErrBufferFull {
+		var piece []byte
+		piece, err = in.ReadSlice(0) // stopping at a NUL refuses binary data at once, whatever the limit
+		if size += len(piece); size <= expected {
+			first.Write(piece)
+		} else {
+			rest = append(rest, string(piece))
+		}
+	}
+	if size > limit {
 		return "", fileread.TooLarge(name, 0, int64(limit))
+	}
+	text := strings.Join(slices.Insert(rest, 0, first.String()), "")
+	switch {
 	case err == nil || errors.Is(err, encoding.ErrInvalidUTF8):
 		line := 1 + strings.Count(UnifyLineEnds(text), "\n")
 		return "", fmt.Errorf("%s: line %d: %w: save it as UTF-8, in at most %s", name, line, ErrNotText, mebibytes(limit))
@@ -111,7 +134,12 @@ func mebibytes(n int) string { return fmt.Sprintf("%.4g MiB", float64(n)/(1<<20)
 var lineEnds = strings.NewReplacer("\r\r\n", "\n", "\r\n", "\n", "\r", "\n")
 
 // UnifyLineEnds makes LF the end of each line.
-func UnifyLineEnds(text string) string { return lineEnds.Replace(text) }
+func UnifyLineEnds(text string) string {
+	if !strings.Contains(text, "\r") {
+		return text // Replace would copy it
+	}
+	return lineEnds.Replace(text)
+}
 
 // SkipPreamble returns text without its leading white space and its leading comments, which are lines that begin with #.
 func SkipPreamble(text string) string {

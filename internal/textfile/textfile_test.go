@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -137,5 +138,23 @@ func TestSkipPreamble(t *testing.T) {
 		"# no line end":              "",
 	} {
 		require.Equal(t, want, textfile.SkipPreamble(text), "%q", text)
+	}
+}
+
+func TestTextOfKnownSizeIsCopiedOnce(t *testing.T) {
+	want := strings.Repeat("a line\n", 1<<20)
+	path := file(t, want)
+	for name, read := range map[string]func() (string, error){
+		"a file":   func() (string, error) { return textfile.Read(path, textfile.Small) },
+		"a string": func() (string, error) { return textfile.ReadFrom("", strings.NewReader(want), textfile.Small) },
+	} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		text, err := read()
+		text = textfile.UnifyLineEnds(text)
+		runtime.ReadMemStats(&after)
+		require.NoError(t, err, name)
+		require.True(t, text == want, name)
+		require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(len(want)*3/2), name)
 	}
 }
