@@ -16,11 +16,15 @@ var firstLineEnd = regexp.MustCompile(`\r{0,2}\n|\r`)
 
 // plainText returns text with LF as its line end, and without trailing spaces.
 func plainText(text string) string {
-	lines := strings.Split(textfile.UnifyLineEnds(text), "\n")
-	for i, line := range lines {
-		lines[i] = strings.TrimRightFunc(line, unicode.IsSpace)
+	var plain strings.Builder
+	plain.Grow(len(text))
+	for line := range strings.Lines(textfile.UnifyLineEnds(text)) {
+		plain.WriteString(strings.TrimRightFunc(line, unicode.IsSpace))
+		if strings.HasSuffix(line, "\n") {
+			plain.WriteByte('\n')
+		}
 	}
-	return strings.Join(lines, "\n")
+	return plain.String()
 }
 
 // copyPlain copies a script as plain text with the same line numbers, and returns the line end of the original.
@@ -29,10 +33,10 @@ func copyPlain(from, to string) (lineEnd string, _ error) {
 	if err != nil {
 		return "", err
 	}
-	text := plainText(original)
-	for i, line := range strings.Split(text, "\n") {
-		if len(line) >= bufio.MaxScanTokenSize { // datadriven would take it for the end of the file
-			return "", fmt.Errorf("%s:%d: a line must be shorter than %d bytes", from, i+1, bufio.MaxScanTokenSize)
+	text, number := plainText(original), 0
+	for line := range strings.SplitSeq(text, "\n") {
+		if number++; len(line) >= bufio.MaxScanTokenSize { // datadriven would take it for the end of the file
+			return "", fmt.Errorf("%s:%d: a line must be shorter than %d bytes", from, number, bufio.MaxScanTokenSize)
 		}
 	}
 	return cmp.Or(firstLineEnd.FindString(original), "\n"), os.WriteFile(to, []byte(text), 0o600)

@@ -126,7 +126,7 @@ func (r *lineReader) word() string {
 func (r *lineReader) number(text string) uint64 {
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		r.fail("%q is not a number", text)
+		r.fail("%.60q is not a number", text)
 	}
 	return n
 }
@@ -143,7 +143,7 @@ func (r *lineReader) text(quoted string) string {
 func (r *lineReader) pair(text, sep string) (left, right uint64) {
 	a, b, found := strings.Cut(text, sep)
 	if !found {
-		r.fail("%q must be two numbers separated by %q", text, sep)
+		r.fail("%.60q must be two numbers separated by %q", text, sep)
 	}
 	return r.number(a), r.number(b)
 }
@@ -155,7 +155,7 @@ func ParseAction(line string) (Action, error) {
 	name := r.word()
 	kind := slices.Index(actionNames[:], name)
 	if kind < 1 {
-		return a, fmt.Errorf("unknown action %q: must be one of %s", name, strings.Join(actionNames[1:], ", "))
+		return a, fmt.Errorf("unknown action %.60q: must be one of %s", name, strings.Join(actionNames[1:], ", "))
 	}
 	a.Kind = ActionKind(kind)
 	switch a.Kind {
@@ -199,7 +199,7 @@ func (r *lineReader) action(a *Action) {
 		case "data":
 			data, hasData = r.text(value), true
 		default:
-			r.fail("unknown argument %q of the action: must be to, n, op or data, followed by a colon and a value", word)
+			r.fail("unknown argument %.60q of the action: must be to, n, op or data, followed by a colon and a value", word)
 		}
 	}
 	if hasData {
@@ -214,7 +214,7 @@ func (r *lineReader) message(s *Selector) {
 	name := r.word()
 	t, known := raftpb.MessageType_value[name]
 	if !known {
-		r.fail("unknown message type %q: must be a raftpb.MessageType, such as MsgApp", name)
+		r.fail("unknown message type %.60q: must be a raftpb.MessageType, such as MsgApp", name)
 	}
 	s.Type = raftpb.MessageType(t)
 	for word := r.word(); word != "" && r.err == nil; word = r.word() {
@@ -237,7 +237,7 @@ func (r *lineReader) message(s *Selector) {
 		case "digest":
 			s.Digest = uint32(r.number(value))
 		default:
-			r.fail("unknown message field %q: must be term, logterm, index, commit, entries, reject, context or digest", word)
+			r.fail("unknown message field %.60q: must be term, logterm, index, commit, entries, reject, context or digest", word)
 		}
 	}
 }
@@ -246,14 +246,14 @@ func (r *lineReader) change() *raftpb.ConfChangeV2 {
 	word := r.word()
 	t := slices.Index(transitionWords[:], word)
 	if t < 0 {
-		r.fail("unknown transition %q of a configuration change: must be one of %q", word, transitionWords)
+		r.fail("unknown transition %.60q of a configuration change: must be one of %q", word, transitionWords)
 		return nil
 	}
 	cc := &raftpb.ConfChangeV2{Transition: raftpb.ConfChangeTransition(t)}
 	for word := r.word(); word != "" && r.err == nil; word = r.word() {
 		i := slices.Index(changeSigns[:], word[0])
 		if i < 0 {
-			r.fail("invalid configuration change %q: must be a sign followed by a member ID, as in +4; "+
+			r.fail("invalid configuration change %.60q: must be a sign followed by a member ID, as in +4; "+
 				"the signs are + (add a voter), ~ (add a learner), - (remove) and = (update)", word)
 			break
 		}

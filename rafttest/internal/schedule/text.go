@@ -110,10 +110,15 @@ func Parse(r io.Reader) (*Schedule, error) {
 	} else if err != nil {
 		return nil, err
 	}
+	whole = textfile.UnifyLineEnds(whole)
+	lines := countLines(whole)
+	if lines > mostLines {
+		return nil, fmt.Errorf("%w: the text has %d lines, more than the limit of %d", ErrSchedule, lines, mostLines)
+	}
 	s := &Schedule{}
 	settings := s.settings()
 	titled, head, line := false, true, 0
-	for text := range strings.Lines(textfile.UnifyLineEnds(whole)) {
+	for text := range strings.Lines(whole) {
 		line++
 		text = strings.TrimSpace(text)
 		var err error
@@ -137,7 +142,7 @@ func Parse(r io.Reader) (*Schedule, error) {
 		default:
 			var a cluster.Action
 			if a, err = cluster.ParseAction(text); err == nil {
-				s.Actions = append(s.Actions, a)
+				s.Actions = append(slices.Grow(s.Actions, lines-len(s.Actions)), a)
 			}
 		}
 		if err != nil {
@@ -150,10 +155,23 @@ func Parse(r io.Reader) (*Schedule, error) {
 	return s, nil
 }
 
+// mostLines limits the memory for the actions, each of which needs far more than its line.
+const mostLines = 20_000_000
+
+// countLines leaves out blank lines and comments.
+func countLines(text string) (n int) {
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+			n++
+		}
+	}
+	return n
+}
+
 func unknownSetting(name string, settings []cluster.Setting) error {
 	var names []string
 	for _, set := range settings {
 		names = append(names, set.Name)
 	}
-	return fmt.Errorf("unknown setting %q: must be one of %s", name, strings.Join(names, ", "))
+	return fmt.Errorf("unknown setting %.60q: must be one of %s", name, strings.Join(names, ", "))
 }

@@ -20,10 +20,11 @@ func parse(t *testing.T, text string) *Schedule {
 
 func TestParseNamesTheWrongLine(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                                       "the text is empty",
-		"# only a comment\n":                     "the text is empty",
-		"# a comment\nmembers: 3":                "line 2: the schedule does not begin",
-		scheduleTitle + "\n# caf\xe9\n":          "line 2: the input is not valid UTF-8",
+		"":                              "the text is empty",
+		"# only a comment\n":            "the text is empty",
+		"# a comment\nmembers: 3":       "line 2: the schedule does not begin",
+		scheduleTitle + "\n# caf\xe9\n": "line 2: the input is not valid UTF-8",
+		scheduleTitle + "\n\n" + strings.Repeat("x", 999): `action "` + strings.Repeat("x", 60) + `": must be`,
 		"hello":                                  `line 1: the schedule does not begin with "raft schedule 1"`,
 		scheduleTitle + "\nweight: 3":            `line 2: unknown setting "weight"`,
 		scheduleTitle + "\nmembers: x":           `line 2: strconv.ParseUint: parsing "x"`,
@@ -76,4 +77,10 @@ func FuzzParse(f *testing.F) {
 			require.NotEqual(t, cluster.NoPanic, out.Violation.Rule, "%v: %s", out.Violation, again)
 		}
 	})
+}
+
+func TestParseLimitsTheLines(t *testing.T) {
+	_, err := Parse(strings.NewReader(scheduleTitle + "\n\n# no action\n" + strings.Repeat("x\n", mostLines)))
+	require.ErrorIs(t, err, ErrSchedule)
+	assert.ErrorContains(t, err, "20000001 lines, more than the limit of 20000000")
 }
