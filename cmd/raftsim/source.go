@@ -121,7 +121,13 @@ func openFile(path string) (*source, error) {
 			return t, err
 		}
 	case strings.HasPrefix(body, traceMagic):
-		s.trace = func() (*trace.Trace, error) { return trace.ReadJSON(strings.NewReader(text)) }
+		s.trace = func() (*trace.Trace, error) {
+			t, err := trace.ReadJSON(strings.NewReader(text))
+			if err == nil && len(t.Members) == 0 && len(t.Events) == 0 && t.Violation == nil { // any JSON object decodes to this
+				return nil, unknown
+			}
+			return t, err
+		}
 	default:
 		return nil, unknown
 	}

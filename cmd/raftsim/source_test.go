@@ -104,6 +104,14 @@ func TestReplayReadsEachSavedForm(t *testing.T) {
 	}
 }
 
+func TestReplayRefusesOtherJSON(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "report.json")
+	require.NoError(t, os.WriteFile(path, []byte(`{"failures":[1]}`), 0o600))
+	status, _, stderr := program(t, "replay", path)
+	assert.Equal(t, exitUsage, status)
+	assert.Contains(t, stderr, "holds neither a schedule")
+}
+
 func TestViewWithoutSeedShowsLesson(t *testing.T) {
 	t.Chdir(t.TempDir())
 	assert.Equal(t, "open raft.html in a browser\n", shown(t, "view"))
