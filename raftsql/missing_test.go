@@ -31,6 +31,7 @@ func TestDeletedDirectoryLeavesABackup(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	db := open(dir)
 	run(t, db.SQL(), insert)
+	_ = os.RemoveAll(dir) // it fails if the member creates a file meanwhile
 	require.NoError(t, os.RemoveAll(dir))
 	rows, err := 0, error(nil)
 	for ; err == nil && rows < 100; rows++ {
