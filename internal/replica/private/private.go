@@ -40,10 +40,13 @@ func (e *Error) Is(target error) bool {
 	return ok && errors.Is(r.error, e)
 }
 
-// Fixed is a constant error of one of our own state machines. It quotes nothing, so Wrap leaves it as it is.
-type Fixed string
+// Fixed marks a constant error of one of our own state machines. It quotes nothing, so Wrap leaves it as it is, also
+// inside an error that adds no text.
+func Fixed(err error) error { return fixed{err} }
 
-func (f Fixed) Error() string { return string(f) }
+type fixed struct{ error }
+
+func (f fixed) Unwrap() error { return f.error }
 
 // Wrap takes an error that a state machine has returned or reported. It returns nil for nil.
 func Wrap(err error) error { return WrapAfter(nil, err) }
@@ -52,14 +55,14 @@ func Wrap(err error) error { return WrapAfter(nil, err) }
 // real cause, so its text stays visible. ours may be nil.
 func WrapAfter(ours, err error) error {
 	switch err.(type) {
-	case nil, *Error, Fixed:
+	case nil, *Error:
 		return err
 	}
 	e := &Error{text: Placeholder, message: MessageOf(err), cause: err}
 	if ours != nil {
 		e.text = ours.Error()
 	}
-	if e.message == e.text {
+	if f, is := errors.AsType[fixed](err); e.message == e.text || is && e.message == f.Error() {
 		return err
 	}
 	e.mask = e.text

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -115,8 +116,8 @@ func (s *shortage) await() (again bool) {
 	return s.patient.Load()
 }
 
-const errWaitsForRoom = private.Fixed("the database is waiting for disk space to apply a change or a snapshot: " +
-	"finish long-running reads, or free disk space")
+var errWaitsForRoom = private.Fixed(errors.New("the database is waiting for disk space to apply a change or a snapshot: " +
+	"finish long-running reads, or free disk space"))
 
 // err returns nil unless the machine waits.
 func (s *shortage) err() error {
