@@ -19,6 +19,9 @@ import (
 	"github.com/raft/raft/replica/certs"
 )
 
+// These limit a list of URLs.
+const mostURLs, longestURL = 10_000, 8 << 10
+
 // Endpoints returns the handlers that the flags and the environment name.
 func (f *Flags) Endpoints() (all []*Endpoint, _ error) {
 	list, err := f.setting("URL", strings.Join(f.urls, ","), f.urlFile)
@@ -53,6 +56,9 @@ func (f *Flags) Endpoints() (all []*Endpoint, _ error) {
 	for line := range strings.Lines(textfile.UnifyLineEnds(list)) {
 		line, _, _ = strings.Cut(line, "#")
 		for _, text := range cmdline.Items(line) {
+			if len(all) == mostURLs || len(text) > longestURL {
+				return nil, cli.Usagef("the list may have at most %d URLs, of at most %d bytes each", mostURLs, longestURL)
+			}
 			u, err := parseURL(text, config != nil)
 			if err != nil {
 				return nil, err

@@ -3,6 +3,7 @@ package remote
 import (
 	"flag"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -43,5 +44,20 @@ func TestErrorsNameTheFile(t *testing.T) {
 	} {
 		_, err := endpointsIn(t, tt.urls, tt.token)
 		require.ErrorContains(t, err, tt.says)
+	}
+}
+
+func TestListOfURLsHasALimit(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const url = "https://a/"
+	long := url + strings.Repeat("a", longestURL-len(url))
+	for list, fits := range map[string]bool{
+		strings.Repeat(url+"\n", mostURLs): true, strings.Repeat(url+"\n", mostURLs+1): false, long: true, long + "a": false,
+	} {
+		if _, err := endpointsIn(t, list, "secret"); fits {
+			require.NoError(t, err)
+		} else {
+			require.ErrorContains(t, err, "at most 10000 URLs, of at most 8192 bytes")
+		}
 	}
 }
