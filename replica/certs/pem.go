@@ -128,11 +128,11 @@ func readPEM(file string) (string, error) {
 // blocks returns the text of a PEM file in a form that package pem accepts, and its parts. It
 // returns an error for damaged parts, which package pem would silently skip.
 func blocks(file, saved string) (text []byte, parts []*pem.Block, err error) {
-	lines := bytes.Split([]byte(textfile.UnifyLineEnds(saved)), []byte("\n"))
-	for i := range lines {
-		lines[i] = bytes.TrimSpace(lines[i])
+	text = make([]byte, 0, len(saved)+1)
+	for line := range strings.SplitSeq(textfile.UnifyLineEnds(saved), "\n") {
+		text = append(append(text, strings.TrimSpace(line)...), '\n')
 	}
-	text = bytes.Join(lines, []byte("\n"))
+	text = text[:len(text)-1]
 	for rest := text; ; {
 		var part *pem.Block
 		part, rest = pem.Decode(rest)
