@@ -31,7 +31,7 @@
 //
 // For example:
 //
-//	curl -H "Authorization: Bearer $RAFT_TOKEN" -d '{"member": "10.0.0.3:7000"}' http://10.0.0.1:8000/raft/remove
+//	curl -H "Authorization: Bearer $RAFT_TOKEN" -d '{"member": "10.0.0.3:7000"}' https://10.0.0.1:8000/raft/remove
 //
 // A route that is named after a method of replica.Member, such as add or backup, does what that method does.
 // If a request fails, the response is an [Error]. On a Host,

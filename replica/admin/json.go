@@ -69,8 +69,8 @@ type Status struct {
 	// than one group. In that case, Members lists hosts instead of members, Spare is the minimum over all groups,
 	// and Leader, Term, Voters, Working and Needed are 0.
 	Totals *Totals `json:"totals,omitempty"`
-	// HasPeers reports that the member that served this request runs with Config.Peers, so new members add
-	// themselves.
+	// HasPeers reports that the member that served this request runs with Config.Peers, so as a leader it adds
+	// the listed addresses by itself.
 	HasPeers bool `json:"has_peers,omitempty"`
 	// Empty reports that the member or host that served this request has no data of any cluster. NeedsBootstrap is
 	// replica.Status.NeedsBootstrap; for a whole Host, it is set if any group needs the request.
