@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/ncruces/go-sqlite3 v0.38.0 // SQLite without cgo
-	github.com/raft/raft v0.0.0-20270105185310-42f1820b2fbc
+	github.com/raft/raft v0.0.0-20270105215136-9a7eb80026e2
 	github.com/stretchr/testify v1.12.1 // tests: assertions
 )
 
