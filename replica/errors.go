@@ -2,9 +2,11 @@ package replica
 
 import (
 	"fmt"
+	"sync"
 
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/raftlog"
 )
 
@@ -59,7 +61,7 @@ var ErrSafeToRetry = host.ErrSafeToRetry
 // [RecoverBefore].
 //
 // All calls on this member then fail with it, so its text has neither the command nor the value of a panic. Use
-// errors.As to get the fields.
+// errors.As to get the fields. Only the result of [Member.Err] and Close also shows that value in its text.
 type ApplyError struct {
 	// Index is the log index of the command.
 	Index uint64
@@ -71,10 +73,36 @@ type ApplyError struct {
 	// Stack is the stack trace of the panic in Apply, without the arguments of the calls. It is empty
 	// if the command could not be decoded.
 	Stack []byte
+
+	full *fullApplyError
 }
 
+// fullApplyError is the copy of an ApplyError that Member.Err returns. Its text is that of revealed, which wraps the original.
+type fullApplyError struct {
+	copy     ApplyError
+	once     sync.Once
+	revealed error
+}
+
+func newApplyError(f host.Failure) *ApplyError {
+	e := &ApplyError{Index: f.Index, Command: f.Command, Reason: f.Reason, Stack: f.Stack, full: &fullApplyError{}}
+	e.full.copy = *e
+	return e
+}
+
+// reveal takes the error that wraps e, and knows the message of the panic.
+func (e *ApplyError) reveal(wrapper error) *ApplyError {
+	e.full.once.Do(func() { e.full.revealed = private.Reveal(wrapper) })
+	return &e.full.copy
+}
+
+func (e *ApplyError) isRevealed() bool { return e.full != nil && e == &e.full.copy }
+
 func (e *ApplyError) Error() string {
-	text := fmt.Sprintf("replica: applying command at index %d: %s", e.Index, host.Failure(*e).Why())
+	if e.isRevealed() {
+		return e.full.revealed.Error()
+	}
+	text := fmt.Sprintf("replica: applying command at index %d: %s", e.Index, host.Failure{Reason: e.Reason}.Why())
 	if len(e.Stack) > 0 {
 		text += fmt.Sprintf(" (fix the state machine's code and restart; or, if all members fail at this index, "+
 			"drop the command on one of them only: "+
@@ -83,8 +111,11 @@ func (e *ApplyError) Error() string {
 	return text
 }
 
-// Unwrap returns the Reason if it is an error.
+// Unwrap lets errors.Is and errors.As find the Reason, if that is an error.
 func (e *ApplyError) Unwrap() error {
+	if e.isRevealed() {
+		return e.full.revealed
+	}
 	err, _ := e.Reason.(error)
 	return err
 }

@@ -152,4 +152,4 @@ func findExtras(machine any) (extras *host.Extras) {
 type typed[M Machine[C, R], C, R any] struct{ host.Typed[M, C, R] }
 
 // Failed implements host.AnyMachine.
-func (*typed[M, C, R]) Failed(f host.Failure) error { return (*ApplyError)(&f) }
+func (*typed[M, C, R]) Failed(f host.Failure) error { return newApplyError(f) }

@@ -210,7 +210,7 @@ func (m *Member[M, C, R]) Err() error {
 		return m.host.Err()
 	}
 	if failed, is := errors.Unwrap(err).(*ApplyError); is && err == private.In(err) {
-		return failed
+		return failed.reveal(err)
 	}
 	return private.Reveal(err)
 }

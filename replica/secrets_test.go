@@ -351,10 +351,11 @@ func TestProgramFindsWhatOtherCallersDoNotSee(t *testing.T) {
 			assert.Equal(t, secrets.Text, string(failed.Command))
 			assert.Equal(t, errVault, failed.Reason)
 			assert.Contains(t, string(failed.Stack), "vaultPanics")
-			c.Public("ApplyError", failed)
+			assert.Equal(t, err != other, strings.Contains(failed.Error(), errVault.Error()), "only the program gets the message")
 			assert.ErrorIs(t, err, errVault)
 			assert.ErrorIs(t, err, m.Err())
 		}
+		assert.IsType(t, &replica.ApplyError{}, m.Err())
 		assert.ErrorIs(t, m.Status().MachineError, errVault)
 	})
 }

@@ -36,7 +36,7 @@ func (e *Error) Unwrap() error { return e.cause }
 
 // Is lets an error match the result of Reveal for the same failure.
 func (e *Error) Is(target error) bool {
-	r, ok := target.(revealed)
+	r, ok := errors.AsType[revealed](target)
 	return ok && errors.Is(r.error, e)
 }
 
