@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"syscall"
 )
 
 // Placeholder stands for the message in the text of an Error.
@@ -55,7 +56,7 @@ func Wrap(err error) error { return WrapAfter(nil, err) }
 // real cause, so its text stays visible. ours may be nil.
 func WrapAfter(ours, err error) error {
 	switch err.(type) {
-	case nil, *Error:
+	case nil, *Error, syscall.Errno: // the system's text for an error number quotes nothing
 		return err
 	}
 	e := &Error{text: Placeholder, message: MessageOf(err), cause: err}
