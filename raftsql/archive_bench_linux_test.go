@@ -66,6 +66,7 @@ func startWithJobs(b *testing.B) *processes {
 }
 
 func (p *processes) archiveTo(dir string) {
+	require.NoError(p.t, archive.Init(dir))
 	for i := range 3 {
 		p.order(i, "archive", dir)
 	}

@@ -323,6 +323,7 @@ func TestArchiveDirectory(t *testing.T) {
 		}
 		return all
 	}
+	require.NoError(t, archive.Init(path))
 	require.Empty(t, list(""))
 	require.ErrorIs(t, s.Put(ctx, "3/1/a", io.MultiReader(strings.NewReader("half"), iotest.ErrReader(errStore))), errStore)
 	for _, name := range slices.Backward(names) {

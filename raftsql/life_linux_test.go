@@ -180,6 +180,7 @@ func BenchmarkLongLife(b *testing.B) {
 	require.NoError(b, err)
 	quarter := max(1, int(span/pause/4))
 	l := &longLife{archive: b.TempDir(), processes: newProcesses(b)}
+	require.NoError(b, archive.Init(l.archive))
 	l.client.Timeout = time.Minute
 	l.startWithArchive(0, 1, 2)
 	stop := l.keepCalling()

@@ -3,6 +3,8 @@
 //
 //	err := archive.Run(ctx, db, archive.Dir("/mnt/archive"), archive.Options{}) // on every member, in a goroutine
 //
+// A new directory needs "raftsql archive init", or [Init], once.
+//
 // The manual is https://github.com/raft/raft/blob/main/docs/operate/sql-archive.md.
 //
 // Each member finds the last archived change (start.go), and follows its Raft log from there (tail.go). One member

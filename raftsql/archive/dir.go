@@ -19,9 +19,10 @@ import (
 	"github.com/raft/raft/raftlog"
 )
 
-// Dir returns a Store that keeps the archive in a directory, which is created if needed. Put the directory on a server
-// outside the cluster, and mount it on all members. If the mount hangs, the store's methods return when their context is
-// done, but the operation may still complete later.
+// Dir returns a Store that keeps the archive in a directory, which [Init] has prepared, or which already holds an archive.
+// Put the directory on a server outside the cluster, and mount it on all members. While the mount is missing, the store
+// returns errors, and stores nothing on the local disk. If the mount hangs, the store's methods return when their context
+// is done, but the operation may still complete later.
 func Dir(path string) Store { return &dir{root: path} }
 
 type dir struct {
@@ -46,6 +47,9 @@ func (d *dir) Put(ctx context.Context, name string, content io.Reader) error {
 }
 
 func (d *dir) put(name string, content io.Reader) error {
+	if err := d.requireMarker(); err != nil {
+		return err
+	}
 	path := d.path(name)
 	if _, err := os.Stat(path); err == nil {
 		return d.syncName(name)
@@ -59,7 +63,11 @@ func (d *dir) put(name string, content io.Reader) error {
 		return err
 	}
 	defer os.Remove(f.Name())
-	if err := cmp.Or(copySteadily(f, content), f.Close(), raftlog.OS().MkdirAll(filepath.Dir(path))); err != nil {
+	// The mount may have vanished meanwhile. If it does so after this check, it takes f with it, and the rename fails.
+	if err := cmp.Or(copySteadily(f, content), f.Close(), d.requireMarker()); err != nil {
+		return err
+	}
+	if err := raftlog.OS().MkdirAll(filepath.Dir(path)); err != nil {
 		return err
 	}
 	err = oserr.RetryInUse(func() error { return os.Rename(f.Name(), path) })
@@ -122,6 +130,9 @@ func (d *dir) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 	f := &openFile{ctx: ctx, caller: &d.caller}
 	err := d.call(ctx, func() (err error) {
 		f.file, err = os.Open(d.path(name))
+		if errors.Is(err, fs.ErrNotExist) {
+			return cmp.Or(d.requireArchive(), err)
+		}
 		return err
 	}, func() { _ = f.file.Close() })
 	if err != nil {
@@ -131,7 +142,15 @@ func (d *dir) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 }
 
 func (d *dir) List(ctx context.Context, after string) iter.Seq2[string, error] {
-	return func(yield func(string, error) bool) { d.walk(ctx, "", after, yield) }
+	return func(yield func(string, error) bool) {
+		err := d.call(ctx, d.requireArchive, nil)
+		if err == nil && d.walk(ctx, "", after, yield) {
+			err = d.call(ctx, d.requireArchive, nil) // without its mount, the rest of the archive looks expired
+		}
+		if err != nil {
+			yield("", err)
+		}
+	}
 }
 
 // walk lists the directory with a prefix, which is empty or ends in a slash.
@@ -139,7 +158,7 @@ func (d *dir) walk(ctx context.Context, prefix, after string, yield func(string,
 	names, err := d.namesIn(ctx, prefix)
 	isForeign := prefix != "" && prefix[0] != '0'
 	switch {
-	case errors.Is(err, fs.ErrNotExist): // it has expired meanwhile, or nothing was stored yet
+	case errors.Is(err, fs.ErrNotExist): // it has expired meanwhile
 	case errors.Is(err, fs.ErrPermission) && isForeign:
 	case err != nil:
 		yield("", fmt.Errorf("in %s: %w", d, err))
@@ -149,7 +168,7 @@ func (d *dir) walk(ctx context.Context, prefix, after string, yield func(string,
 		more = true
 		if below, isDir := strings.CutSuffix(name, "/"); isDir && !skipsDir(below, after) {
 			more = d.walk(ctx, name, after, yield)
-		} else if !isDir && name > after {
+		} else if !isDir && name > after && name != markerName {
 			more = yield(name, nil)
 		}
 		if !more {

@@ -14,7 +14,12 @@ import (
 // put stores an object as a process would that has just started.
 func put(d *syncs.Disk, root, name, content string) {
 	store := &dir{root: filepath.Join(d.Root, root)}
-	d.Write(filepath.Join(root, name), content, func(string) error { return store.put(name, strings.NewReader(content)) })
+	d.Write(filepath.Join(root, name), content, func(string) error {
+		if err := Init(store.root); err != nil {
+			return err
+		}
+		return store.put(name, strings.NewReader(content))
+	})
 }
 
 func TestPowerFailureLeavesStoredObjects(t *testing.T) {

@@ -36,7 +36,7 @@ import (
 	"github.com/raft/raft/replica/certs"
 )
 
-var archiveDir = flag.String("archive", "", "archive the database's history in this `directory`, which all members must share")
+var archiveDir = flag.String("archive", "", "archive the database's history in this `directory`, which all members must share; prepare it with \"raftsql archive init\"")
 
 func main() {
 	dir := flag.String("dir", "jobs-data", "this member's data `directory`")

@@ -34,6 +34,7 @@ func writeSQL(ctx context.Context, dir string) expected {
 	c := must(app.Open(ctx, all[2]))
 	check(a.Member().Bootstrap(ctx))
 
+	check(archive.Init(filepath.Join(dir, "archive")))
 	store, moments := archive.Dir(filepath.Join(dir, "archive")), map[string]time.Time{}
 	archiving, stopArchive := context.WithCancel(ctx)
 	var archiver sync.WaitGroup
@@ -69,6 +70,7 @@ func writeSQL(ctx context.Context, dir string) expected {
 
 // writeRecovered leaves an archive with two chains. Their schemas differ, so only the evidence of the recovery links them.
 func writeRecovered(ctx context.Context, dir string) {
+	check(archive.Init(filepath.Join(dir, "archive")))
 	member, store := filepath.Join(dir, "a"), archive.Dir(filepath.Join(dir, "archive"))
 	run := func(notes int, script string) {
 		db := must(raftsql.New().Open(ctx, replica.Config{Dir: member, ID: 1, Members: map[uint64]string{1: "127.0.0.1:0"}}))

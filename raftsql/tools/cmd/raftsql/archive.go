@@ -22,6 +22,12 @@ const (
 	aboutStore = `STORE is a directory, or s3://bucket/prefix. For S3, set AWS_ACCESS_KEY_ID,
 AWS_SECRET_ACCESS_KEY and AWS_REGION, or AWS_PROFILE. For services other than
 Amazon's, also set AWS_ENDPOINT_URL`
+	aboutInit = `Members upload only to a directory that is initialized, or that already holds an archive.
+So a missing mount does not send the archive to their own disks. Run this command once,
+as the members' user, while the file system is mounted. Do not run it at each start.
+It creates the directory if needed, and changes nothing in an existing archive or in S3.
+
+`
 	aboutList = `A "span" row is a time range that can be extracted; a "hole" row is a gap between spans.
 With --at, the command also lists database changes around that time: the nearest, the
 largest and the most unusual. To undo a change, pass the time in its JUST BEFORE column
@@ -57,7 +63,23 @@ func (o *archiveOptions) define(set *flag.FlagSet) {
 }
 
 func (s *session) unknownOfArchive(_ context.Context, args []string) error {
-	return cli.Usagef("archive has no command %q: choose list, check or extract", args[0])
+	return cli.Usagef("archive has no command %q: choose init, list, check or extract", args[0])
+}
+
+func (s *session) initArchive(ctx context.Context, args []string) error {
+	place := strings.TrimPrefix(args[0], "file://")
+	if strings.Contains(place, "://") {
+		if _, err := s3.Open(ctx, place); err != nil {
+			return err
+		}
+		s.Printf("A store in S3 needs no initialization.\n")
+		return nil
+	}
+	if err := archive.Init(place); err != nil {
+		return err
+	}
+	s.Printf("Members can now archive to %s.\n", place)
+	return nil
 }
 
 func openStore(ctx context.Context, place string) (archive.Store, error) {

@@ -28,6 +28,7 @@ func withArchive(t *testing.T, test func(t *testing.T, u user)) {
 	t.Chdir(t.TempDir())
 	synctest.Test(t, func(t *testing.T) {
 		c := sqltest.NewCluster(t, 1, raftsql.New("CREATE TABLE notes (body)"))
+		user{t: t}.expect(0, "archive init store", "can now archive")
 		go archive.Run(t.Context(), c.DB(1), archive.Dir("store"), archive.Options{})
 		for i := range 3 {
 			time.Sleep(5 * time.Second)
@@ -109,6 +110,7 @@ func TestRecipesExtractWritesLostInARecovery(t *testing.T) {
 	t.Chdir(t.TempDir())
 	synctest.Test(t, func(t *testing.T) {
 		c, u := sqltest.NewCluster(t, 3, raftsql.New("CREATE TABLE notes (body)")), user{t: t}
+		u.expect(0, "archive init store")
 		archiveAndWrite := func(db *raftsql.DB, row string) {
 			go archive.Run(t.Context(), db, archive.Dir("store"), archive.Options{})
 			time.Sleep(5 * time.Second)

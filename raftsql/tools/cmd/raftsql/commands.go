@@ -12,6 +12,8 @@ var commands = []*cli.Command[*session]{
 	{Name: "export", Args: "DIR FILE [DIR]...", Flags: "salvage", Run: (*session).export,
 		Summary: "export a stopped member's database to a SQLite file", Details: aboutExport},
 	{Name: "archive", Args: "COMMAND...", Run: (*session).unknownOfArchive, Details: aboutStore},
+	{Name: "archive init", Args: "STORE", Run: (*session).initArchive,
+		Summary: "prepare a directory for a new archive", Details: aboutInit + aboutStore},
 	{Name: "archive list", Args: "STORE", Flags: "at within table chain", Run: (*session).list,
 		Summary: "list archived time ranges, gaps and changes", Details: aboutList + aboutTime + aboutStore},
 	{Name: "archive check", Args: "STORE", Flags: "chain", Run: (*session).check,

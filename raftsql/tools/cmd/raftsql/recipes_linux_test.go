@@ -134,10 +134,11 @@ func TestRecipesRunTheFirstExample(t *testing.T) {
 	require.NoError(t, err)
 	example := regexp.MustCompile("```go\nstore := .*\n([^`]+)").FindStringSubmatch(manual(t, archivePage))
 	require.NotNil(t, example)
+	require.Equal(t, []string{initStore + "\n"}, recipe(t, archivePage, "A directory", 1))
 	require.Contains(t, strings.ReplaceAll(string(program), "\n\t", "\n"), example[1])
 }
 
-const archivePage = "sql-archive.md"
+const archivePage, initStore = "sql-archive.md", `raftsql archive init "$STORE"`
 
 func manual(t *testing.T, name string) string {
 	page, err := os.ReadFile("../../../../docs/operate/" + name)
@@ -205,6 +206,7 @@ type server struct {
 func startProcesses(t *testing.T, variable, store string) (query func(string) string, stop func(os.Signal), servers []server) {
 	peers, clients, dir := ports.ReserveMany(t, 3), ports.ReserveMany(t, 3), t.TempDir()
 	t.Setenv(variable, "http://"+strings.Join(clients, "/raft/,http://")+"/raft/")
+	paste(t, fmt.Sprintf("(export STORE=%q; %s)", store, initStore))
 	var running sync.WaitGroup
 	stop = func(signal os.Signal) {
 		for _, s := range servers {
