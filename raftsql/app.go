@@ -37,13 +37,28 @@ func New(migrations ...string) *App {
 }
 
 // OnConnect adds a callback that sets up each new SQLite connection, and returns the App. Use it to register your own SQL
-// functions, collations and extensions, and to set pragmas such as foreign_keys. f must not write to the database or
+// functions, collations and extensions, and to set pragmas such as cache_size. f must not write to the database or
 // retain the connection. Its settings apply to all pools and to the migrations, so it must not set PRAGMA query_only.
 // If f sets a SQLite authorizer, that has no effect, because raftsql installs its own.
 func (a *App) OnConnect(f func(*sqlite3.Conn) error) *App {
 	a.requireUnopened("OnConnect was called")
 	a.driver.OnConnect = append(a.driver.OnConnect, f)
 	return a
+}
+
+// ForeignKeys sets whether foreign keys are enforced, and returns the App. It is short for setting PRAGMA foreign_keys in
+// [App.OnConnect].
+//
+// They are enforced by default, unlike in mattn/go-sqlite3 and modernc.org/sqlite. REPLACE and DELETE then run actions
+// such as ON DELETE CASCADE, which a program from those drivers may not expect. So [DB.Restore] accepts another driver's
+// file with such actions only if you have made this choice.
+func (a *App) ForeignKeys(enforce bool) *App {
+	a.requireUnopened("ForeignKeys was called")
+	return a.OnConnect(setForeignKeys(enforce))
+}
+
+func setForeignKeys(enforce bool) func(*sqlite3.Conn) error {
+	return func(c *sqlite3.Conn) error { return c.Exec(fmt.Sprint("PRAGMA foreign_keys = ", enforce)) }
 }
 
 // MaxWait sets a timeout for database calls whose context has no deadline, and returns the App. The default is 0, which

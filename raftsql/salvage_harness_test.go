@@ -3,6 +3,7 @@ package raftsql_test
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -20,6 +21,7 @@ import (
 	"github.com/raft/raft/raftsql/internal/export"
 	"github.com/raft/raft/raftsql/sqltest"
 	"github.com/raft/raft/replica"
+	"github.com/raft/raft/replica/sqlitefile"
 )
 
 // The checkpoints of a ruin hold savedItems. The others are only in the logs. Each fills a block.
@@ -182,6 +184,11 @@ func salvageItems(t *testing.T, dirs ...string) (file string, items int, _ *expo
 	require.NoError(t, err)
 	require.True(t, items == answeredItems || !report.Whole(), "%d items, without a warning", items)
 	if len(report.Damaged) == 0 {
+		content, err := os.ReadFile(file)
+		require.NoError(t, err)
+		origin, err := sqlitefile.CopyOrigin(io.Discard, bytes.NewReader(content))
+		require.NoError(t, err)
+		require.NotEqual(t, sqlitefile.Unknown, origin, "a restore would take it for another driver's file")
 		require.Equal(t, "ok", queryExport(t, file, "PRAGMA integrity_check"))
 		require.Equal(t, fmt.Sprint(items), queryExport(t, file, "SELECT max(id) FROM items"))
 	}

@@ -30,6 +30,8 @@ var ErrDiverged = errors.New("the backup is from a member that may have diverged
 // The header of a database has these fields.
 const (
 	atPageSize = 16
+	// atVersions has two bytes, which are 2 in WAL mode.
+	atVersions = 18
 	atCounter  = 24
 	atPages    = 28
 	// atValidFor has the counter, too, if the number of pages is right.
@@ -80,57 +82,92 @@ func sealWith(magic string, w io.Writer, write func(io.Writer) error) error {
 
 // Copy copies the pages of a SQLite database or raftsql backup from r to w, and reads r to EOF. sealed reports
 // whether the input had a backup's checksum trailer. Copy fails if pages are missing or do not match that checksum.
-// If r is a file, Copy also fails if a write-ahead log or journal next to it may hold changes. After an error,
-// discard the output. Only after [ErrDiverged] is it complete.
+// It also fails if changes may be in another file: if the database is in WAL mode, or if r is a file with a write-ahead
+// log or journal next to it. After an error, discard the output. Only after [ErrDiverged] is it complete.
 func Copy(w io.Writer, r io.Reader) (sealed bool, _ error) {
+	origin, err := CopyOrigin(w, r)
+	return origin == Sealed, err
+}
+
+// Origin is what the trailer of a file says about it.
+type Origin int
+
+const (
+	// Unknown means that the file has no trailer. SQLite also overwrites the trailer if it adds a page to a backup.
+	Unknown Origin = iota
+	// Unsealed means that the file comes from raftsql, but its checksum does not apply: it was edited or salvaged.
+	Unsealed
+	// Sealed means that the file is an unmodified backup.
+	Sealed
+)
+
+// UnsealedTrailer may follow the last page of a file. It gives the origin [Unsealed], like the seal of an edited backup.
+const UnsealedTrailer = sealMagic + "unsealed"
+
+// CopyOrigin is like [Copy], but also recognizes an edited backup.
+func CopyOrigin(w io.Writer, r io.Reader) (Origin, error) {
 	if f, is := r.(interface{ Name() string }); is {
 		if err := requireAlone(f.Name()); err != nil {
-			return false, err
+			return Unknown, err
 		}
 	}
 	header, err := io.ReadAll(io.LimitReader(r, headerSize))
 	if err != nil {
-		return false, err
+		return Unknown, err
 	}
 	size, err := sizeOf(header)
 	if err != nil {
-		return false, err
+		return Unknown, err
 	}
 	s := newSealer()
 	if n, err := io.CopyN(io.MultiWriter(w, s), io.MultiReader(bytes.NewReader(header), r), size); err == io.EOF {
-		return false, fmt.Errorf("the database is corrupt: the file ends after %d of %d bytes", n, size)
+		return Unknown, fmt.Errorf("the database is corrupt: the file ends after %d of %d bytes", n, size)
 	} else if err != nil {
-		return false, err
+		return Unknown, err
 	}
-	return checkSeal(r, s)
+	origin, err := checkSeal(r, s)
+	if inWALMode := bytes.Contains(header[atVersions:][:2], []byte{2}); inWALMode && err == nil && origin != Sealed {
+		return Unknown, errWALMode
+	}
+	return origin, err
 }
 
+// Nothing in a database file shows whether its write-ahead log was empty.
+var errWALMode = errors.New("the database is in WAL mode, so its newest rows may be in the write-ahead log (-wal) of the " +
+	"original file: copy the original with VACUUM INTO, and use that copy")
+
 // checkSeal reads the rest of r, after the last page. If a seal is there, it must be that of s.
-func checkSeal(r io.Reader, s *sealer) (sealed bool, _ error) {
+func checkSeal(r io.Reader, s *sealer) (Origin, error) {
 	magic, want := sealMagic, s.seal(sealMagic)
 	found, err := io.ReadAll(io.LimitReader(r, int64(len(want))))
 	if err != nil {
-		return false, err
+		return Unknown, err
 	}
 	if bytes.HasPrefix(found, []byte(divergedMagic)) {
 		magic, want = divergedMagic, s.seal(divergedMagic)
 	}
-	sealed = bytes.HasPrefix(found, want[:len(want)-crc32.Size])
+	sealed := bytes.HasPrefix(found, want[:len(want)-crc32.Size])
 	cut := len(found) > 0 && bytes.HasPrefix(want, found)
 	if (sealed || cut) && !bytes.Equal(found, want) {
-		return false, errors.New("the backup is corrupt: its checksum is wrong or incomplete")
+		return Unknown, errors.New("the backup is corrupt: its checksum is wrong or incomplete")
 	}
 	// SQLite itself may leave whole pages behind the last one, or a former seal.
 	more, err := io.Copy(io.Discard, r)
 	hasSizeOfSeal := more == 0 && len(found) == len(want)
 	if err == nil && hasSizeOfSeal && !bytes.HasPrefix(found, []byte(magic)) {
-		return false, errors.New("the backup is corrupt: its checksum trailer is overwritten, possibly by a crash " +
+		return Unknown, errors.New("the backup is corrupt: its checksum trailer is overwritten, possibly by a crash " +
 			"while the backup was being copied")
 	}
 	if err == nil && sealed && magic == divergedMagic {
 		err = ErrDiverged
 	}
-	return sealed, err
+	switch {
+	case sealed:
+		return Sealed, err
+	case hasSizeOfSeal:
+		return Unsealed, err
+	}
+	return Unknown, err
 }
 
 func sizeOf(header []byte) (int64, error) {

@@ -48,6 +48,27 @@ func TestBackupThatSQLiteHasChangedIsADatabase(t *testing.T) {
 	}
 }
 
+func TestOriginOfAFile(t *testing.T) {
+	pages, backup := twoPages(t)
+	edited := slices.Clone(backup)
+	edited[atCounter]++
+	edited[atValidFor]++
+	for name, tt := range map[string]struct {
+		file []byte
+		want Origin
+	}{
+		"a backup":         {backup, Sealed},
+		"an edited backup": {edited, Unsealed},
+		"a salvage":        {slices.Concat(pages, []byte(UnsealedTrailer)), Unsealed},
+		"a database":       {pages, Unknown},
+		"unused pages":     {slices.Concat(pages, pages), Unknown},
+	} {
+		got, err := CopyOrigin(io.Discard, bytes.NewReader(tt.file))
+		assert.NoError(t, err, name)
+		assert.Equal(t, tt.want, got, name)
+	}
+}
+
 func FuzzCopy(f *testing.F) {
 	_, backup := twoPages(f)
 	f.Add(backup)
@@ -63,6 +84,7 @@ func TestMalformedDatabaseIsRefused(t *testing.T) {
 	for want, input := range map[string][]byte{
 		"is empty":               nil,
 		"not a database in":      slices.Concat([]byte("x"), pages[1:]),
+		"in WAL mode":            slices.Concat(pages[:atVersions], []byte{2, 2}, pages[atVersions+2:]),
 		"ends after 1000":        pages[:1000],
 		"trailer is overwritten": slices.Concat(pages, make([]byte, len(backup)-len(pages))),
 		"header of the database": slices.Concat(pages[:atPageSize], []byte{1}, pages[atPageSize+1:]),

@@ -84,7 +84,7 @@ func (s *salvage) run(t *target, dirs []string, progress func(int64)) error {
 	if s.result.Whole() {
 		return seal(t.out, false)
 	}
-	return nil
+	return markUnsealed(t.out)
 }
 
 // readFirst reads the first directory that has a database, and returns all others.

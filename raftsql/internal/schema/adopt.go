@@ -13,8 +13,8 @@ import (
 	"github.com/raft/raft/raftsql/internal/driver"
 )
 
-// dropFormer removes the tables that only version 0.4 needs.
-const dropFormer = "DROP TABLE IF EXISTS raftsql_state; DROP TABLE IF EXISTS raftsql_members"
+// dropNeedless removes the tables that only version 0.4 needs, and that of SayChecked.
+const dropNeedless = "DROP TABLE IF EXISTS raftsql_state; DROP TABLE IF EXISTS raftsql_members; DROP TABLE IF EXISTS raftsql_checked"
 
 const sayVersion = "To declare that the database has run the first N migrations, run this in a copy of the file, " +
 	"and restore the copy: CREATE TABLE raftsql_version AS SELECT N"
@@ -23,7 +23,7 @@ const sayVersion = "To declare that the database has run the first N migrations,
 // The file may have run further migrations, like the database of a program that was rolled back.
 func (m Migrations) Adopt(ctx context.Context, file, model *driver.Pool) error {
 	err := file.Run(ctx, driver.Migration, func(tx *sql.Tx, _ time.Time) error {
-		if _, err := tx.Exec(dropFormer); err != nil || len(m) == 0 {
+		if _, err := tx.Exec(dropNeedless); err != nil || len(m) == 0 {
 			return err
 		}
 		if done, err := m.done(tx); err != nil || done > 0 {

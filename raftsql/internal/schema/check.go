@@ -16,7 +16,7 @@ func Check(tx *sql.Tx, sealed bool) error {
 		return checkStructure(tx)
 	}
 	switch found, err := column(tx, "PRAGMA integrity_check(3)"); {
-	case isDamage(err):
+	case IsDamage(err):
 		return fmt.Errorf("the database is corrupt: %w", err)
 	case err != nil:
 		return fmt.Errorf("the database cannot be checked; if it needs a function or a collation, add that with App.OnConnect: %w", err)
@@ -40,13 +40,14 @@ func Check(tx *sql.Tx, sealed bool) error {
 	return err
 }
 
-func isDamage(err error) bool {
+// IsDamage reports whether SQLite has found the database corrupt.
+func IsDamage(err error) bool {
 	return errors.Is(err, sqlite3.CORRUPT) || errors.Is(err, sqlite3.NOTADB)
 }
 
 // isMalformedSchema reads the text, because SQLite has one code for all damage.
 func isMalformedSchema(err error) bool {
-	return isDamage(err) && strings.Contains(err.Error(), "malformed database schema")
+	return IsDamage(err) && strings.Contains(err.Error(), "malformed database schema")
 }
 
 // checkStructure needs only SQLite's first finding: those on the trees of pages come first, and begin with stars.
@@ -54,7 +55,7 @@ func isMalformedSchema(err error) bool {
 func checkStructure(tx *sql.Tx) error {
 	found, err := column(tx, "PRAGMA ignore_check_constraints = ON; PRAGMA quick_check(1)")
 	switch _, ofSQL := errors.AsType[sqlite3.ErrorCode](err); {
-	case isDamage(err) && !errors.Is(err, sqlite3.CORRUPT_VTAB):
+	case IsDamage(err) && !errors.Is(err, sqlite3.CORRUPT_VTAB):
 		return fmt.Errorf("the database is corrupt: %w", err)
 	case ofSQL: // a row or a virtual table cannot be evaluated, so the seal must do
 	case err != nil:

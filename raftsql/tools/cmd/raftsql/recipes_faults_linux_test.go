@@ -150,7 +150,7 @@ func TestRecipesRebuildSurvivesFailures(t *testing.T) {
 func TestRecipesImportSurvivesFailures(t *testing.T) {
 	tier.Long(t)
 	requireSQLite(t)
-	steps := recipe(t, "../program/sql.md", "Backups and existing databases", 1)
+	steps := recipe(t, "../program/sql.md", "Backups and existing databases", 2)
 	store := t.TempDir()
 	install(t, store)
 	query, _, servers := startProcesses(t, "RAFTCTL_URL", store)
@@ -161,10 +161,33 @@ func TestRecipesImportSurvivesFailures(t *testing.T) {
 
 	paste(t, `sqlite3 old.db ".dbconfig no_ckpt_on_close on" "INSERT INTO mails (body) VALUES ('late')" && test -s old.db-wal`)
 	query("UPDATE mails SET body = 'trial' RETURNING 1")
-	requireHarmless(t, func() string { return query(allMails) }, steps, "mktemp", "sqlite3")
+	requireHarmless(t, func() string { return query(allMails) }, steps[:1], "mktemp", "sqlite3")
 	require.NoError(t, servers[0].Kill())
 	paste(t, steps[0])
 	require.Equal(t, "old,late", query(allMails))
+}
+
+func TestRecipesImportRefusesAndConverts(t *testing.T) {
+	tier.Long(t)
+	requireSQLite(t)
+	steps := recipe(t, "../program/sql.md", "Backups and existing databases", 2)
+	store := t.TempDir()
+	install(t, store)
+	query, _, _ := startProcesses(t, "RAFTCTL_URL", store)
+	paste(t, `raftctl status --wait 1m && sqlite3 old.db "PRAGMA journal_mode = WAL; CREATE TABLE sessions (expires DATETIME);
+		INSERT INTO sessions VALUES ('2027-01-05 12:00:00-08:00'), ('2027-01-05T20:00:10.25Z'), ('never'), (0)"`)
+	for script, why := range map[string]string{
+		"raftctl restore old.db":                                        "WAL mode",
+		"cat old.db | raftctl restore --yes -":                          "WAL mode",
+		`sqlite3 old.db ".backup other.db" && raftctl restore other.db`: "WAL mode",
+		steps[0]: "raftsql.TimeMattn",
+	} {
+		output, err := tryPaste(t, script)
+		require.Error(t, err)
+		require.Contains(t, output, why)
+	}
+	paste(t, steps[1]+`raftctl restore "$IMPORT/copy.db"`)
+	require.Equal(t, "2027-01-05 20:00:00,2027-01-05 20:00:10.25,never,0", query("SELECT group_concat(expires) FROM sessions"))
 }
 
 func TestRecipesShellAndExport(t *testing.T) {

@@ -37,7 +37,7 @@ func main() {
 	if strings.HasPrefix(place, "s3://") {
 		store = must(s3.Open(ctx, place))
 	}
-	db := must(raftsql.New(schema).Open(ctx, replica.Config{Dir: dir, Address: address, Peers: peers}))
+	db := must(raftsql.New(schema).ForeignKeys(true).Open(ctx, replica.Config{Dir: dir, Address: address, Peers: peers}))
 	defer db.Close()
 	ctx, stop := context.WithCancel(context.Background())
 	var archiving sync.WaitGroup
