@@ -140,11 +140,17 @@ func (db *DB) reserveIDs(ctx context.Context, file *driver.Scratch) error {
 	return used.RaiseExisting(ctx, file.Pool)
 }
 
-// countersIn releases the view. Corruption is no error, because a restore is its remedy.
+// countersIn releases the view. Corruption of all copies is no error, because a restore is its remedy.
 func (db *DB) countersIn(ctx context.Context, view *pages.View) (schema.Counters, error) {
 	present := driver.NewScratch(view, db.config)
 	defer present.Close()
 	counters, err := schema.ReadCounters(ctx, present.Pool)
+	if pages.IsFlaw(err) {
+		if id := db.engine.IntactPeer(ctx); id != 0 {
+			return nil, fmt.Errorf("this member cannot read the AUTOINCREMENT counters, which a restore keeps: "+
+				"restore through member %d instead: %w", id, err)
+		}
+	}
 	if pages.IsFlaw(err) || schema.IsDamage(err) {
 		db.log.Warn("the AUTOINCREMENT counters of the replaced database are corrupt, so ids may repeat: " +
 			"raise them in the table sqlite_sequence")

@@ -2,8 +2,6 @@ package raftsql_test
 
 import (
 	"bytes"
-	"fmt"
-	"io"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -87,33 +85,40 @@ func TestRestoreRepeatsNoIDOfConcurrentWriters(t *testing.T) {
 	})
 }
 
-func TestRestoreReplacesCorruptCounters(t *testing.T) {
-	const schema = "CREATE TABLE filler (a); CREATE TABLE counted (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO counted VALUES (1)"
-	for name, corrupt := range map[string]func(*testing.T, *sqltest.Cluster){
-		"a bad page": func(t *testing.T, c *sqltest.Cluster) {
-			run(t, c.DB(1).SQL(), `CREATE INDEX i ON filler (a); PRAGMA writable_schema = ON;
-				UPDATE sqlite_schema SET rootpage = (SELECT rootpage FROM sqlite_schema WHERE name = 'i') WHERE name = 'sqlite_sequence'`)
-		},
-		"a bad block on all members": func(t *testing.T, c *sqltest.Cluster) {
-			run(t, c.DB(1).SQL(), "INSERT INTO sqlite_sequence VALUES ('MARK2', 1)")
-			time.Sleep(3 * time.Second)
-			for id := uint64(1); id <= 3; id++ {
-				require.NoError(t, c.DB(id).Member().Snapshot(soon(t)))
-				require.NoError(t, spoil("blocks-1", "MARK2", "wrong")(c.Dir(id)))
-			}
-		},
+// The operator tries one member after another.
+func TestRestoreWithCorruptCounters(t *testing.T) {
+	const wrongRoot = `CREATE INDEX i ON users (name); PRAGMA writable_schema = ON;
+		UPDATE sqlite_schema SET rootpage = (SELECT rootpage FROM sqlite_schema WHERE name = 'i') WHERE name = 'sqlite_sequence'`
+	for name, tt := range map[string]struct {
+		script  string
+		spoiled uint64 // the first members
+		want    string
+	}{
+		"on one member":      {spoiled: 1, want: "101"},
+		"on two members":     {spoiled: 2, want: "101"},
+		"on all members":     {spoiled: 3, want: "2"},
+		"a malformed b-tree": {script: wrongRoot, want: "2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := sqltest.NewCluster(t, 3, raftsql.New(schema))
-				read(t, c.DB(1), "SELECT 1")
-				saved, err := io.ReadAll(backup(t, c.DB(1)))
-				require.NoError(t, err)
-				corrupt(t, c)
-				require.NoError(t, c.DB(1).Restore(soon(t), bytes.NewReader(saved)))
-				for id := uint64(1); id <= 3; id++ {
-					require.Equal(t, fmt.Sprint(id+1), query(t, c.DB(id).SQL(), "INSERT INTO counted DEFAULT VALUES RETURNING id"))
+				c := sqltest.NewCluster(t, 3, raftsql.New(countedUsers))
+				run(t, c.DB(1).SQL(), addUser)
+				saved := backup(t, c.DB(1)).Bytes()
+				run(t, c.DB(1).SQL(), "INSERT INTO users (id) VALUES (100); INSERT INTO sqlite_sequence VALUES ('MARK', 1);"+tt.script)
+				time.Sleep(3 * time.Second) // each member now pauses its background check
+				for id := uint64(1); id <= tt.spoiled; id++ {
+					require.NoError(t, c.DB(id).Member().Snapshot(soon(t)))
+					require.NoError(t, spoil("blocks-1", "MARK", "wrong")(c.Dir(id)))
 				}
+				for id := uint64(1); ; id++ {
+					err := c.DB(id).Restore(soon(t), bytes.NewReader(saved))
+					if err == nil {
+						break
+					}
+					require.ErrorContains(t, err, "restore through member")
+					require.Less(t, id, uint64(3))
+				}
+				require.Equal(t, tt.want, query(t, c.DB(3).SQL(), addUser))
 			})
 		})
 	}
