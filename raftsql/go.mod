@@ -6,6 +6,7 @@ require (
 	github.com/ncruces/go-sqlite3 v0.38.0 // SQLite without cgo
 	github.com/raft/raft v0.0.0-20270105215136-9a7eb80026e2
 	github.com/stretchr/testify v1.12.1 // tests: assertions
+	golang.org/x/sys v0.50.0 // protects the end of the stack of SQLite
 )
 
 require (
@@ -13,7 +14,6 @@ require (
 	github.com/ncruces/go-sqlite3-wasm/v6 v6.7.35401 // indirect
 	github.com/ncruces/julianday v1.0.0 // indirect
 	go.yaml.in/yaml/v3 v3.0.5 // indirect
-	golang.org/x/sys v0.50.0 // indirect
 	golang.org/x/text v0.44.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 )
