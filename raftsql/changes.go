@@ -26,8 +26,11 @@ type Change struct {
 //
 // Writers never wait for the consumer. If a transaction is large or the consumer is slow, items become coarser: a whole
 // table is reported beyond 1,024 rows or 64 KiB of keys, or for a key above 2 KiB. A schema change, an installed
-// snapshot, a restore, and a write by an older version of raftsql are reported as the zero Change. A partitioned member
-// reports nothing until it reconnects.
+// snapshot, a restore, and a write by an older version of raftsql are reported as the zero Change.
+//
+// A member that cannot confirm that it is up to date, as in a partition, yields the zero Change within 5 seconds, or
+// 100 ticks if that is longer. So does one that stops on its own, before the last item. A cache therefore does not stay
+// stale. An ordinary election yields nothing.
 //
 // The last item carries the error of ctx, or the error that stopped the member (replica.ErrClosed after Close).
 //

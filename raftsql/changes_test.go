@@ -7,6 +7,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -212,6 +213,74 @@ func TestChangesEnd(t *testing.T) {
 			require.ErrorIs(t, err, want)
 			_, _, more := next()
 			require.False(t, more)
+		})
+	}
+}
+
+// countResets returns the number of zero Changes after the first.
+func countResets(t *testing.T, db *raftsql.DB) *atomic.Int64 {
+	var resets atomic.Int64
+	resets.Store(-1)
+	go func() {
+		for change, err := range db.Changes(t.Context()) {
+			if err == nil && change.Table == "" {
+				resets.Add(1)
+			}
+		}
+	}()
+	synctest.Wait()
+	return &resets
+}
+
+func TestChangesResetWhenTheMemberIsRemoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := sqltest.NewCluster(t, 3, raftsql.New())
+		db := c.DB(2)
+		read(t, db, "SELECT 1")
+		resets := countResets(t, db)
+		require.NoError(t, c.DB(1).Member().Remove(soon(t), 2))
+		<-db.Member().Done()
+		synctest.Wait()
+		require.Positive(t, resets.Load())
+		require.ErrorIs(t, c.Stop(2), replica.ErrRemoved)
+	})
+}
+
+func TestChangesResetOnlyWithoutContact(t *testing.T) {
+	for name, test := range map[string]struct {
+		event func(*testing.T, *sqltest.Cluster)
+		want  int64
+	}{
+		"idle":                   {func(*testing.T, *sqltest.Cluster) {}, 0},
+		"transfer to the member": {func(t *testing.T, c *sqltest.Cluster) { require.NoError(t, c.DB(2).Member().Lead(soon(t), 2)) }, 0},
+		"transfer to another":    {func(t *testing.T, c *sqltest.Cluster) { require.NoError(t, c.DB(2).Member().Lead(soon(t), 3)) }, 0},
+		"leader is cut off":      {func(_ *testing.T, c *sqltest.Cluster) { c.CutOff(1) }, 0},
+		"member is cut off":      {func(_ *testing.T, c *sqltest.Cluster) { c.CutOff(2) }, 1},
+		"member is cut off as leader": {func(t *testing.T, c *sqltest.Cluster) {
+			require.NoError(t, c.DB(2).Member().Lead(soon(t), 2))
+			c.CutOff(2)
+		}, 1},
+		"a query succeeds during the outage": {func(t *testing.T, c *sqltest.Cluster) {
+			token := c.DB(2).Seen()
+			c.CutOff(2)
+			time.Sleep(time.Minute)
+			require.NoError(t, try(raftsql.After(soon(t), token), c.DB(2).SQL(), "SELECT 1"))
+		}, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			newProgram(notes).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+				require.NoError(t, c.DB(1).Member().Lead(soon(t), 1))
+				read(t, c.DB(2), "SELECT 1")
+				resets := countResets(t, c.DB(2))
+				time.Sleep(3 * time.Second)
+				test.event(t, c)
+				time.Sleep(5 * time.Second)
+				assert.Equal(t, test.want, resets.Load(), "soon")
+				time.Sleep(2 * time.Minute)
+				c.Heal()
+				time.Sleep(30 * time.Second)
+				assert.Equal(t, test.want, resets.Load(), "in the end")
+			})
 		})
 	}
 }

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"sync/atomic"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftsql/internal/changed"
 	"github.com/raft/raft/raftsql/internal/turn"
 	"github.com/raft/raft/replica"
@@ -13,12 +15,21 @@ import (
 // mostRivals limits the keys that wait for their change. Several members may try to change one version.
 const mostRivals = 16
 
+// A reader of Changes hears of each commit, or else of anything, within 2*contactPause + contactTimeout ticks.
+const (
+	contactPause = 20
+	// contactTimeout outlasts an election.
+	contactTimeout = 60
+)
+
 // changes matches each new version with its keys. It is no part of the replicated state: without keys, anything may
 // have changed.
 type changes struct {
 	rivals  []turn.Keys // from the working version
 	pending [][]byte    // the sets since the last commit
 	feed    changed.Feed
+	// used says that a transaction has begun since watchContact last reset the readers. It may have filled a cache.
+	used atomic.Bool
 }
 
 // applied takes each entry, with the ids of the versions before and after it.
@@ -56,6 +67,16 @@ func (t *transaction) Changed() *changed.Set { return &t.Tx.Changed }
 
 // Changes implements DB.Changes. It returns nil if yield returns false.
 func (e *Engine) Changes(ctx context.Context, yield func(changed.Item) bool) error {
+	err := e.followChanges(ctx, yield)
+	if stoppedByItself := err != nil && ctx.Err() == nil && e.Err() != nil; stoppedByItself { // the others go on writing
+		if goOn := yield(changed.Item{}); !goOn {
+			return nil
+		}
+	}
+	return err
+}
+
+func (e *Engine) followChanges(ctx context.Context, yield func(changed.Item) bool) error {
 	e.following.noteUse()
 	reader := e.machine.changes.feed.Open()
 	defer reader.Close()
@@ -80,6 +101,33 @@ func (e *Engine) Changes(ctx context.Context, yield func(changed.Item) bool) err
 			return e.whyEnded(ctx)
 		}
 	}
+}
+
+// watchContact tells the readers of Changes that anything may have changed, if this member cannot confirm that it is up
+// to date. The cause does not matter: a partition, a full or hanging disk, and a divergence all hide commits.
+//
+// A query needs the same confirmation, so it cannot fill a cache again. But contact may return for a moment between two
+// checks, so the reset is repeated after each use.
+func (e *Engine) watchContact(ctx context.Context) {
+	c := &e.machine.changes
+	var lost bool
+	for ; ctx.Err() == nil; _ = notify.Sleep(ctx, contactPause*e.tick) {
+		wasLost := lost
+		lost = c.feed.HasReaders() && !e.confirmsContact(ctx)
+		if !lost {
+			continue
+		}
+		if used := c.used.Swap(false); used || !wasLost {
+			c.feed.Publish(nil)
+		}
+	}
+}
+
+// confirmsContact sends no message if a query has just done so.
+func (e *Engine) confirmsContact(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, contactTimeout*e.tick)
+	defer cancel()
+	return e.ReadStale(ctx, contactPause*e.tick, func(*Machine) {}) == nil
 }
 
 // whyEnded returns nil while ctx and the member last.
