@@ -41,7 +41,7 @@ func (c *conn) notePragma(s setting) {
 	}
 }
 
-// adopt gives a new conn the settings of a lost one. A pragma that also writes has had its chance to do so.
+// adopt gives a conn the settings of its session. A pragma that also writes has had its chance to do so.
 func (c *conn) adopt(all settings) error {
 	c.settings = all
 	for _, s := range all {
@@ -54,7 +54,7 @@ func (c *conn) adopt(all settings) error {
 			return fmt.Errorf("raftsql: restoring the pragma %s on a reopened connection: %w", s.name, err)
 		}
 	}
-	return nil
+	return c.readChecks()
 }
 
 func (c *conn) schemaIsWritable() bool {
