@@ -93,7 +93,7 @@ func TestDropCommitsNoNewOrphans(t *testing.T) {
 		"hidden by a rename":         {"", rebuildUsers("id = 1") + "ALTER TABLE users RENAME TO people", false},
 		"beside an old orphan":       {orphan, rebuildUsers("true") + "ALTER TABLE orders RENAME TO purchases", true},
 		"in place of an old orphan":  {orphan, rebuildUsers("id = 1") + "DELETE FROM orders WHERE id = 4", false},
-		"beside an invalid key":      {"CREATE TABLE tags (name); ALTER TABLE orders ADD tag REFERENCES tags (name)", rebuildUsers("true"), true},
+		"beside an invalid key":      {"CREATE TABLE tags (name); CREATE TABLE odd (a REFERENCES users, b REFERENCES tags (name))", rebuildUsers("true"), true},
 		"with a key of two columns":  {pairs, fmt.Sprintf(newPairs, "COLLATE NOCASE"), true},
 		"with a stricter collation":  {pairs, fmt.Sprintf(newPairs, ""), false},
 		"that refers only to itself": {"CREATE TABLE tree (id PRIMARY KEY, up REFERENCES tree); INSERT INTO tree VALUES (1, 1)", "DROP TABLE tree", true},

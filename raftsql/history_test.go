@@ -68,7 +68,7 @@ func transact(ctx context.Context, pool *sql.DB, token int64) (s sight) {
 			return err
 		}
 		if !appends(token) {
-			return tx.Rollback()
+			return nil // like most programs, it ignores the error of Rollback
 		}
 		if _, err = tx.Exec("INSERT INTO chain VALUES (?, ?, ?)", s.N+1, token, s.Token); err != nil {
 			return err

@@ -32,13 +32,13 @@ ALTER TABLE rebuilt RENAME TO shops;
 	wholeRecipe = keysOff + "BEGIN;\n" + rebuildShops + "COMMIT;\n" + keysOn
 )
 
-type tool = func(context.Context, *sql.DB) error
+type migration = func(context.Context, *sql.DB) error
 
 func gooseFiles(rebuild string) fstest.MapFS {
 	return fstest.MapFS{"1_create.sql": {Data: []byte("-- +goose Up\n" + createShops)}, "2_rebuild.sql": {Data: []byte(rebuild)}}
 }
 
-func gooseProvider(rebuild string) tool {
+func gooseProvider(rebuild string) migration {
 	return func(ctx context.Context, pool *sql.DB) error {
 		provider, err := goose.NewProvider(goose.DialectSQLite3, pool, gooseFiles(rebuild))
 		if err == nil {
@@ -48,7 +48,7 @@ func gooseProvider(rebuild string) tool {
 	}
 }
 
-func gooseUp(rebuild string) tool {
+func gooseUp(rebuild string) migration {
 	return func(ctx context.Context, pool *sql.DB) error {
 		goose.SetBaseFS(gooseFiles(rebuild))
 		goose.SetLogger(goose.NopLogger())
@@ -56,7 +56,7 @@ func gooseUp(rebuild string) tool {
 	}
 }
 
-func golangMigrate(config sqlite3.Config, rebuild string) tool {
+func golangMigrate(config sqlite3.Config, rebuild string) migration {
 	return func(_ context.Context, pool *sql.DB) error {
 		source, errSource := iofs.New(fstest.MapFS{"1_create.up.sql": {Data: []byte(createShops)}, "2_rebuild.up.sql": {Data: []byte(rebuild)}}, ".")
 		target, errTarget := sqlite3.WithInstance(pool, &config)
@@ -76,7 +76,7 @@ type shop struct {
 	Name string `gorm:"unique"`
 }
 
-func gormMigrator(change func(gorm.Migrator) error) tool {
+func gormMigrator(change func(gorm.Migrator) error) migration {
 	return func(ctx context.Context, pool *sql.DB) error {
 		db, err := gorm.Open(sqlite.New(sqlite.Config{Conn: pool}))
 		if err != nil || db.Migrator().HasTable("shops") {
@@ -88,7 +88,7 @@ func gormMigrator(change func(gorm.Migrator) error) tool {
 
 func TestToolsRebuildAParentAndKeepItsChildren(t *testing.T) {
 	const up, bare = "-- +goose Up\n", "-- +goose NO TRANSACTION\n-- +goose Up\n"
-	for name, rebuild := range map[string]tool{
+	for name, rebuild := range map[string]migration{
 		"goose":                             gooseProvider(up + keysOff + rebuildShops + keysOn),
 		"goose without a transaction":       gooseProvider(bare + wholeRecipe),
 		"goose.Up":                          gooseUp(up + rebuildShops),

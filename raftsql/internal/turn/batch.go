@@ -89,7 +89,8 @@ func (w *Writer) batchIsDue(othersWait bool, now time.Time) bool {
 		return true
 	}
 	idle := w.active == nil && len(w.waiting) == 0
-	return len(w.sent) < mostSent && (idle || b.count >= plenty)
+	blocksWriters := w.active != nil && b.awaitedBy == w.active
+	return len(w.sent) < mostSent && (idle || blocksWriters || b.count >= plenty)
 }
 
 // backlogged reports whether transactions should wait before they begin, where giving up has no effect.
