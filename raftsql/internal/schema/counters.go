@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/raft/raft/raftsql/internal/driver"
@@ -86,24 +85,15 @@ func (c Counters) spelledLike(tx *sql.Tx, ofMissingTables bool) (Counters, error
 	tables, err := column(tx, "SELECT name FROM sqlite_schema WHERE type = 'table'")
 	spelling := map[string]string{}
 	for _, table := range tables {
-		spelling[lowerASCII(table)] = table
+		spelling[driver.FoldName(table)] = table
 	}
 	spelled := Counters{}
 	for table, id := range c {
-		if name, exists := spelling[lowerASCII(table)]; exists {
+		if name, exists := spelling[driver.FoldName(table)]; exists {
 			spelled[name] = max(spelled[name], id)
 		} else if ofMissingTables {
 			spelled[table] = id
 		}
 	}
 	return spelled, err
-}
-
-func lowerASCII(name string) string {
-	return strings.Map(func(r rune) rune {
-		if 'A' <= r && r <= 'Z' {
-			return r - 'A' + 'a'
-		}
-		return r
-	}, name)
 }
