@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	createShops = `CREATE TABLE shops (id INTEGER PRIMARY KEY, name TEXT, city TEXT);
+	// GORM finds a column only if it has quotes.
+	createShops = "CREATE TABLE `shops` (`id` INTEGER PRIMARY KEY, `name` TEXT, `city` TEXT);" + `
 CREATE TABLE prices (id INTEGER PRIMARY KEY, shop_id INTEGER REFERENCES shops (id) ON DELETE CASCADE, amount INTEGER);
 INSERT INTO shops VALUES (1, 'corner', 'Oslo');
 INSERT INTO prices VALUES (1, 1, 4), (2, 1, 5);
