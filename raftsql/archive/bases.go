@@ -170,6 +170,9 @@ func (k *baseKeeper) renewWhenDue(ctx context.Context, r review) {
 		k.status.note(ctx, basing, nil)
 	} else if k.renewals.wait() <= 0 {
 		k.renewals.spend(1)
+		if view, _, err := k.db.Local(); err == nil { // renew meets the same error
+			k.wipe(ctx, view)
+		}
 		err := k.renew(ctx)
 		k.status.note(ctx, basing, err)
 		if err != nil {

@@ -45,6 +45,8 @@ type early struct {
 	*frozen
 	// expiry releases the file, because its blocks take room.
 	expiry *time.Timer
+	// wiped says that wipeBeforeFirst has run.
+	wiped bool
 }
 
 func (a *archiver) freezeEarly(ctx context.Context) error {
