@@ -127,11 +127,13 @@ func TestTransactionsShareSyncs(t *testing.T) {
 	const clients, calls = 48, 20
 	for name, test := range map[string]struct {
 		first     string
+		members   int // that have clients
 		leastRate float64
 	}{
-		"that only write":       {"UPDATE notes SET body = NULL WHERE id = ?", 8000},
-		"that return their ids": {"INSERT INTO notes (body) VALUES (nullif(?1, ?1)) RETURNING id", 8000},
-		"that read first":       {"SELECT body FROM notes WHERE id = ?", 4000},
+		"that only write":       {"UPDATE notes SET body = NULL WHERE id = ?", 1, 8000},
+		"that return their ids": {"INSERT INTO notes (body) VALUES (nullif(?1, ?1)) RETURNING id", 1, 8000},
+		"that read first":       {"SELECT body FROM notes WHERE id = ?", 1, 4000},
+		"on all members":        {"SELECT body FROM notes WHERE id = ?", 3, 6500},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			app := raftsql.New(fmt.Sprintf("%s; INSERT INTO notes (id) SELECT value FROM generate_series(0, %d)", notes, clients*calls))
@@ -146,7 +148,7 @@ func TestTransactionsShareSyncs(t *testing.T) {
 			for client := range clients {
 				all.Go(func() {
 					for id := client * calls; id < (client+1)*calls; id++ {
-						tx := begin(t, c.DB(1))
+						tx := begin(t, c.DB(uint64(1+client%test.members)))
 						query(t, tx, test.first, id)
 						run(t, tx, "UPDATE notes SET body = ?1 WHERE id = ?1", id)
 						assert.NoError(t, tx.Commit())

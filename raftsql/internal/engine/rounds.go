@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/raftsql/internal/turn"
 )
@@ -16,6 +17,21 @@ type rounds struct {
 	// endWait is called once round awaited has passed.
 	awaited uint64
 	endWait func()
+	// expected counts the next transactions that will probably need a round. due asks for one while they wait for the turn.
+	expected int
+	due      chan struct{}
+}
+
+// mostExpected is the number of transactions without a query after which a member no longer expects one.
+const mostExpected = 64
+
+// noteCall returns the round that a new transaction needs.
+func (r *rounds) noteCall(waitsForOthers bool) uint64 {
+	if r.expected > 0 && waitsForOthers {
+		notify.Send(r.due)
+	}
+	r.expected = max(0, r.expected-1)
+	return r.begun + 1
 }
 
 func (r *rounds) begin() uint64 {
@@ -31,6 +47,16 @@ func (r *rounds) pass(round uint64) {
 	}
 }
 
+// prepareRounds spares transactions a round trip under the write lock.
+func (e *Engine) prepareRounds(ctx context.Context) {
+	for notify.Receive(ctx, e.rounds.due) {
+		e.machine.mu.Lock()
+		round := e.rounds.begun + 1
+		e.machine.mu.Unlock()
+		_ = e.awaitRound(ctx, round) // a transaction gets that error from its own round
+	}
+}
+
 // awaitRound begins a round of its own, but an earlier one may be enough.
 func (e *Engine) awaitRound(ctx context.Context, round uint64) error {
 	e.machine.mu.Lock()
@@ -41,7 +67,9 @@ func (e *Engine) awaitRound(ctx context.Context, round uint64) error {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	r.awaited, r.endWait = round, cancel
+	if r.endWait == nil || round <= r.awaited {
+		r.awaited, r.endWait = round, cancel
+	}
 	own := r.begin()
 	e.machine.mu.Unlock()
 	err := e.Barrier(ctx)
@@ -55,8 +83,12 @@ func (e *Engine) awaitRound(ctx context.Context, round uint64) error {
 }
 
 func (t *transaction) Committed(ctx context.Context) (view *pages.View, err error) {
-	if err = t.engine.awaitRound(ctx, t.round); err == nil {
-		view, _, err = t.engine.Local()
+	e := t.engine
+	e.machine.mu.Lock()
+	e.rounds.expected = mostExpected
+	e.machine.mu.Unlock()
+	if err = e.awaitRound(ctx, t.round); err == nil {
+		view, _, err = e.Local()
 	}
 	return view, turn.NoEffect(err)
 }
