@@ -13,6 +13,7 @@
 //
 //   - insert: one statement.
 //   - transfer: a transaction with a query, two updates and an insert, among 10,000 accounts.
+//   - receipt: the same, but the query comes last.
 //   - web: ten point queries, under DB.Request. Every tenth request also inserts.
 //   - leader: the clients are beside the leader and the primary.
 //   - all: the clients are spread evenly. A single client goes round the sites.

@@ -47,11 +47,13 @@ var Scenarios = []Scenario{
 	{"insert", atLeader, 1, 0},
 	{"insert", atLeader, mostClients, 0},
 	{"transfer", atLeader, mostClients, 0},
+	{"receipt", atLeader, mostClients, 0},
 	{"web", atLeader, mostClients, 0},
 	{"insert", atAll, 1, far},
 	{"insert", atAll, mostClients, far},
 	{"transfer", atAll, 1, far},
 	{"transfer", atAll, mostClients, far},
+	{"receipt", atAll, mostClients, far},
 	{"web", atLeader, 1, far},
 	{"web", atAll, mostClients, far},
 }

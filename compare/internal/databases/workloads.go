@@ -28,7 +28,7 @@ type database struct {
 
 // A workload makes one request, and returns the number of events that it has inserted.
 var workloads = map[string]func(context.Context, *database) (events int, _ error){
-	"insert": insert, "transfer": transfer, "web": web,
+	"insert": insert, "transfer": transfer, "receipt": receipt, "web": web,
 }
 
 // note returns 96 bytes. They vary, because raftsql sends only the bytes of a page that change.
@@ -40,27 +40,48 @@ func insert(ctx context.Context, db *database) (int, error) {
 }
 
 func transfer(ctx context.Context, db *database) (int, error) {
-	from, text := rand.IntN(accounts), note()
-	to := (from + 1 + rand.IntN(accounts-1)) % accounts
+	return withAccount(ctx, db, func(tx *sql.Tx, from int) error {
+		var balance int
+		if err := tx.QueryRowContext(ctx, selectBalance, from).Scan(&balance); err != nil {
+			return err
+		}
+		return move(ctx, tx, from, balance/10)
+	})
+}
+
+func receipt(ctx context.Context, db *database) (int, error) {
+	return withAccount(ctx, db, func(tx *sql.Tx, from int) error {
+		if err := move(ctx, tx, from, 1); err != nil {
+			return err
+		}
+		return tx.QueryRowContext(ctx, selectBalance, from).Scan(new(int))
+	})
+}
+
+// withAccount runs work in a transaction, for a random account.
+func withAccount(ctx context.Context, db *database, work func(tx *sql.Tx, account int) error) (int, error) {
 	tx, err := db.writes.BeginTx(ctx, nil)
 	if err != nil {
 		return 0, err
 	}
 	defer tx.Rollback()
-	var balance int
-	if err := tx.QueryRowContext(ctx, selectBalance, from).Scan(&balance); err != nil {
-		return 0, err
-	}
-	change := map[int]int{from: -balance / 10, to: balance / 10}
-	for _, id := range []int{min(from, to), max(from, to)} { // this order spares PostgreSQL deadlocks
-		if _, err := tx.ExecContext(ctx, updateBalance, change[id], id); err != nil {
-			return 0, err
-		}
-	}
-	if _, err := tx.ExecContext(ctx, insertEvent, from, text); err != nil {
+	if err := work(tx, rand.IntN(accounts)); err != nil {
 		return 0, err
 	}
 	return 1, tx.Commit()
+}
+
+// move moves an amount to a random other account, and records that as an event.
+func move(ctx context.Context, tx *sql.Tx, from, amount int) error {
+	to := (from + 1 + rand.IntN(accounts-1)) % accounts
+	change := map[int]int{from: -amount, to: amount}
+	for _, id := range []int{min(from, to), max(from, to)} { // this order spares PostgreSQL deadlocks
+		if _, err := tx.ExecContext(ctx, updateBalance, change[id], id); err != nil {
+			return err
+		}
+	}
+	_, err := tx.ExecContext(ctx, insertEvent, from, note())
+	return err
 }
 
 func web(ctx context.Context, db *database) (int, error) {
