@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"sync/atomic"
 
 	"github.com/raft/raft/internal/notify"
@@ -113,7 +114,7 @@ func (e *Engine) watchContact(ctx context.Context) {
 	var lost bool
 	for ; ctx.Err() == nil; _ = notify.Sleep(ctx, contactPause*e.tick) {
 		wasLost := lost
-		lost = c.feed.HasReaders() && !e.confirmsContact(ctx)
+		lost = c.feed.HasReaders() && e.lacksContact(ctx)
 		if !lost {
 			continue
 		}
@@ -123,11 +124,12 @@ func (e *Engine) watchContact(ctx context.Context) {
 	}
 }
 
-// confirmsContact sends no message if a query has just done so.
-func (e *Engine) confirmsContact(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, contactTimeout*e.tick)
+// lacksContact sends no message if a query has just done so. Close is no loss of contact: it ends the readers.
+func (e *Engine) lacksContact(ctx context.Context) bool {
+	limited, cancel := context.WithTimeout(ctx, contactTimeout*e.tick)
 	defer cancel()
-	return e.ReadStale(ctx, contactPause*e.tick, func(*Machine) {}) == nil
+	err := e.ReadStale(limited, contactPause*e.tick, func(*Machine) {})
+	return err != nil && ctx.Err() == nil && !errors.Is(err, replica.ErrClosed)
 }
 
 // whyEnded returns nil while ctx and the member last.
