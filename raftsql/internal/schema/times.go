@@ -46,11 +46,12 @@ func OtherTimes(tx *sql.Tx, format sqlite3.TimeFormat) (string, error) {
 const unknownFormat = "unknown"
 
 func advice(format string, isDeclared bool) string {
-	const convert = "convert them to the application's format in a copy of the file"
+	const convert = " before Open if all times in the file have that format, or else convert them to the application's format " +
+		"in a copy of the file"
 	if format == unknownFormat {
-		return "pass their layout to App.WriteTimes before Open, or " + convert
+		return "pass their layout to App.WriteTimes" + convert
 	}
-	text := fmt.Sprintf("call App.WriteTimes(%s) before Open, or %s", format, convert)
+	text := "call App.WriteTimes(" + format + ")" + convert
 	if !isDeclared {
 		text += ". If the application formats these times itself, call App.WriteTimes(raftsql.TimeUTC)"
 	}
