@@ -19,7 +19,7 @@
 //     periodically.
 //   - [DB.Wait] waits for a condition. [DB.Seen], [DB.ReadAfter] and [After] let a client read its own writes, usually
 //     without a network round trip.
-//   - [App.OnConnect], [App.WriteTimes] and [DB.Restore] help to move an existing SQLite database to raftsql.
+//   - [App.OnConnect], [App.WriteTimes], [App.ForeignKeys] and [DB.Restore] help to move an existing SQLite database to raftsql.
 //   - [DB.Handler] and [DB.Member] are for monitoring and administration.
 //
 // Package [github.com/raft/raft/raftsql/sqltest] runs clusters in tests. [The manual] describes errors and

@@ -56,7 +56,9 @@ type Options struct {
 // Run continuously archives the database to s until ctx is done or the member stops, and returns the reason. Call it on
 // every member, with the same store. One member uploads at a time; if it fails, another takes over within seconds.
 //
-// Run never delays writes to the database. If the store fails, Run keeps retrying, and reports the failure in the
+// Writes never wait for the store. Before a full copy, Run overwrites deleted rows, in short transactions of its own.
+//
+// If the store fails, Run keeps retrying, and reports the failure in the
 // member's logging output, status and metrics. Before it returns, it spends up to two seconds uploading the remaining
 // changes, so wait for it to return before you close the DB. If changes are still missing from the archive, the error
 // says so, and does not match ctx.Err().
