@@ -109,6 +109,34 @@ func TestQueryWaitsOnlyForChangesThatItShows(t *testing.T) {
 	})
 }
 
+// The transaction may begin on the uncommitted note of another caller.
+func TestScriptBeginsAfterAWriteThatChangesNoRow(t *testing.T) {
+	t.Parallel()
+	for _, begins := range []string{"BEGIN", "SAVEPOINT s", "BEGIN; SELECT 1"} {
+		newProgram(notes).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+			pool := c.DB(1).SQL()
+			conn := connOf(t, pool)
+			for id := range uint64(3) {
+				c.SlowDisk(id+1, 5*time.Millisecond)
+			}
+			var others sync.WaitGroup
+			defer others.Wait()
+			for i := range 100 {
+				others.Go(func() {
+					time.Sleep(time.Duration(i) * time.Millisecond)
+					assert.NoError(t, try(soon(t), pool, addNote, i))
+				})
+			}
+			for range 5 {
+				run(t, conn, "DELETE FROM notes WHERE id < 0;"+begins)
+				run(t, conn, "COMMIT")
+				query(t, conn, "DELETE FROM notes WHERE id < 0;"+begins)
+				run(t, conn, "COMMIT")
+			}
+		})
+	}
+}
+
 func TestTransactionSurvivesAQueryThatTimesOut(t *testing.T) {
 	t.Parallel()
 	newProgram(notes).onThree(t, func(t *testing.T, c *sqltest.Cluster) {

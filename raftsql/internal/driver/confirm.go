@@ -41,7 +41,7 @@ func (s *session) confirmResult(ctx context.Context, sc *script) error {
 // isSameWhenCommitted runs a short query again, on a committed version. If that gives the same rows, the transaction need not
 // wait for the changes before it, and can share a sync with them. All its queries use one such version.
 func (s *session) isSameWhenCommitted(ctx context.Context, sc *script) (same bool, err error) {
-	if c := s.conn; s.tx.wrote || c.personal || c.hasState || c.callsProgram {
+	if c := s.conn; sc.rows == nil || s.tx.wrote || c.personal || c.hasState || c.callsProgram {
 		return false, nil
 	}
 	if s.committed == nil {
