@@ -115,6 +115,30 @@ func TestChecksStayOffWhileTheProgramWantsThat(t *testing.T) {
 	})
 }
 
+func TestChecksThatAreUsuallyOffStayOffAfterTheirUse(t *testing.T) {
+	t.Parallel()
+	for name, program := range map[string]func(twin){
+		"on a Conn":   func(p twin) { require.NoError(p, p.onOwnConn(keysOn, imported, keysOff)) },
+		"on the pool": func(p twin) { run(p.T, p.pool, keysOn+imported+keysOff) },
+	} {
+		check := func(p twin) {
+			program(p)
+			require.Error(p, p.try(p.pool, mistake))
+			require.Equal(p, "0 0", p.onEachConn("PRAGMA foreign_keys"))
+		}
+		t.Run(name+" after ForeignKeys", func(t *testing.T) {
+			app := newProgram(lines)
+			app.ForeignKeys(false)
+			app.onThree(t, func(t *testing.T, c *sqltest.Cluster) { check(twin{t, c, c.DB(1).SQL()}) })
+		})
+		runTwin(t, name+" behind a wrapper", func(p twin) {
+			p.pool = sql.OpenDB(lenient{p.c.DB(1).Connector()})
+			defer p.pool.Close()
+			check(p)
+		})
+	}
+}
+
 func TestFailureThatResumesChecksIsLogged(t *testing.T) {
 	t.Parallel()
 	db, logged := openLogging(t, raftsql.New(lines))

@@ -10,7 +10,7 @@ import (
 
 // A program suspends a check of SQLite for some work, and resumes it afterwards. If that work fails, or the two pragmas reach
 // different sessions, later callers would write without the check. So a suspension ends with its sql.Conn. One on the pool ends
-// when any call of that pool fails, or resumes the check.
+// when any call of that pool fails, or resumes the check. To turn off a check that new sessions lack anyway is no suspension.
 
 // checks are the pragmas that turn the checks on.
 var checks = [...]setting{{name: "foreign_keys", value: "1"}, {name: "ignore_check_constraints", value: "0"}}
@@ -40,18 +40,20 @@ func (c *conn) readChecks() (err error) {
 
 // noteChecks is called after a pragma, also one that has failed.
 func (s *session) noteChecks(before enforced, preparedBy route) {
-	switch i := checkSetBy(s.conn.pragma); {
-	case i < 0 || s.resumptions == nil:
-	case s.conn.enforced[i] && before[i] && s.state != idle: // SQLite may have ignored it
-	case s.conn.enforced[i]:
+	i := checkSetBy(s.conn.pragma)
+	if i < 0 || s.resumptions == nil {
+		return
+	}
+	on, usuallyOn := s.conn.enforced[i], *cmp.Or(s.setByWrapper[i], &s.conn.initially[i])
+	switch by := cmp.Or(routeOfCall(), preparedBy, throughConn); {
+	case on && before[i] && s.state != idle: // SQLite may have ignored it
+	case by == whileConnecting:
+		s.setByWrapper[i], s.suspended[i] = &on, suspension{}
+	case on:
 		s.suspended[i] = suspension{}
-		if routeOfCall() != whileConnecting {
-			s.resumptions[i].Add(1)
-		}
-	case before[i]:
-		if by := cmp.Or(routeOfCall(), preparedBy, throughConn); by != whileConnecting {
-			s.suspended[i] = suspension{route: by, since: s.resumptions[i].Load()}
-		}
+		s.resumptions[i].Add(1)
+	case before[i] && usuallyOn:
+		s.suspended[i] = suspension{route: by, since: s.resumptions[i].Load()}
 	}
 }
 
