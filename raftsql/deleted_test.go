@@ -131,6 +131,29 @@ func TestArchiveForgetsDeletedRows(t *testing.T) {
 	})
 }
 
+// A program may query each table that Changes names.
+func TestWipeIsNoChange(t *testing.T) {
+	newProgram(cards, notes).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+		run(t, c.DB(1).SQL(), addCards+";"+deleteCards)
+		read(t, c.DB(2), "SELECT 1")
+		var tables []string
+		var following sync.WaitGroup
+		following.Go(func() {
+			for change, err := range c.DB(2).Changes(within(t, 20*time.Second)) {
+				if err == nil {
+					tables = append(tables, change.Table)
+				}
+			}
+		})
+		synctest.Wait()
+		keepArchiving(t, c.DB(1), newFaultyStore())
+		time.Sleep(10 * time.Second)
+		run(t, c.DB(1).SQL(), insertNote)
+		following.Wait()
+		require.Equal(t, []string{"", "notes"}, tables)
+	})
+}
+
 func TestArchiveEndsNoLongTransaction(t *testing.T) {
 	for name, archiving := range map[string]uint64{"same member": 1, "other member": 2} {
 		for _, age := range []time.Duration{time.Second, 4900 * time.Millisecond, 9 * time.Second, time.Minute} {

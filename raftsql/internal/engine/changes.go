@@ -89,6 +89,9 @@ func (e *Engine) followChanges(ctx context.Context, yield func(changed.Item) boo
 			if err := e.whyEnded(ctx); err != nil {
 				return err
 			}
+			if item == wipedItem {
+				continue
+			}
 			if goOn := yield(item); !goOn {
 				return nil
 			}

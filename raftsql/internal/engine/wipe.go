@@ -23,7 +23,7 @@ const (
 	wipeWait     = turn.Limit / 4
 )
 
-// wipedItem stands for a wipe in Changes. Without an item, it would empty all caches.
+// wipedItem stands for a wipe. Without an item, that would empty all caches. Changes skips it, because it names no table.
 var wipedItem = changed.Item{Table: "raftsql_unused_space"}
 
 var errWipeYields = errors.New("a long transaction holds the write lock")
