@@ -97,7 +97,9 @@ func TestDropCommitsNoNewOrphans(t *testing.T) {
 		"with a key of two columns":  {pairs, fmt.Sprintf(newPairs, "COLLATE NOCASE"), true},
 		"with a stricter collation":  {pairs, fmt.Sprintf(newPairs, ""), false},
 		"that refers only to itself": {"CREATE TABLE tree (id PRIMARY KEY, up REFERENCES tree); INSERT INTO tree VALUES (1, 1)", "DROP TABLE tree", true},
-		"without foreign keys":       {keysOff, "DROP TABLE users", true},
+		"with a case-sensitive LIKE": {"PRAGMA case_sensitive_like = ON; DELETE FROM orders; ALTER TABLE orders DROP user; " +
+			"CREATE TABLE carts (user references users on delete cascade); INSERT INTO carts VALUES (1)", "DROP TABLE users", false},
+		"without foreign keys": {keysOff, "DROP TABLE users", true},
 	} {
 		runTwin(t, name, func(p twin) {
 			run(p.T, p.pool, fmt.Sprintf(customers, "ON DELETE CASCADE")+test.before)
