@@ -97,7 +97,7 @@ func TestDropCommitsNoNewOrphans(t *testing.T) {
 		"with a key of two columns":  {pairs, fmt.Sprintf(newPairs, "COLLATE NOCASE"), true},
 		"with a stricter collation":  {pairs, fmt.Sprintf(newPairs, ""), false},
 		"that refers only to itself": {"CREATE TABLE tree (id PRIMARY KEY, up REFERENCES tree); INSERT INTO tree VALUES (1, 1)", "DROP TABLE tree", true},
-		"with a case-sensitive LIKE": {"PRAGMA case_sensitive_like = ON; DELETE FROM orders; ALTER TABLE orders DROP user; " +
+		"with a case-sensitive LIKE": {"PRAGMA case_sensitive_like = ON; DROP TABLE orders; " +
 			"CREATE TABLE carts (user references users on delete cascade); INSERT INTO carts VALUES (1)", "DROP TABLE users", false},
 		"without foreign keys": {keysOff, "DROP TABLE users", true},
 	} {
@@ -112,6 +112,50 @@ func TestDropCommitsNoNewOrphans(t *testing.T) {
 				p.requireRows("")
 			}
 		})
+	}
+}
+
+func TestDeferredKeysHoldAfterADrop(t *testing.T) {
+	t.Parallel()
+	const (
+		items = `CREATE TABLE items (id INTEGER PRIMARY KEY); CREATE TABLE parts (id INTEGER PRIMARY KEY, item REFERENCES items %[1]s);
+			CREATE TABLE screws (part REFERENCES parts %[1]s); INSERT INTO items VALUES (1); INSERT INTO parts VALUES (1, 1);`
+		empty  = "DROP TABLE users; CREATE TABLE users (id INTEGER PRIMARY KEY, name);"
+		refill = "INSERT INTO users (id) VALUES (1), (2);"
+		orphan = "INSERT INTO parts VALUES (2, 9);"
+	)
+	for name, test := range map[string]struct {
+		before, transaction string
+		commits             bool
+	}{
+		"a child before its parent":      {"", empty + "INSERT INTO orders VALUES (4, 3);" + refill + "INSERT INTO users (id) VALUES (3);", true},
+		"orphans that are dropped":       {"", "DELETE FROM items; DROP TABLE parts; DROP TABLE screws;", true},
+		"an old orphan":                  {keysOff + orphan + keysOn, empty + refill, true},
+		"an old orphan under a new name": {keysOff + orphan + keysOn, empty + refill + "ALTER TABLE items RENAME TO goods;", true},
+		"an orphan before the drop":      {"", "INSERT INTO orders VALUES (4, 9);" + empty + refill, false},
+		"an orphan of another table":     {"", empty + orphan + refill, false},
+		"a new orphan beside an old one": {keysOff + "INSERT INTO parts VALUES (3, 8);" + keysOn, empty + orphan + refill, false},
+	} {
+		for clause, pragma := range map[string]string{"deferrable initially deferred": "", "": "PRAGMA defer_foreign_keys = ON;"} {
+			for way, transaction := range transactions {
+				if way == "one call" { // SQLite checks each of its statements
+					continue
+				}
+				t.Run(name+"/"+clause+"/"+way, func(t *testing.T) {
+					app := newProgram()
+					app.onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+						p := twin{t, c, c.DB(1).SQL()}
+						run(t, p.pool, fmt.Sprintf(customers+items, clause)+test.before)
+						if err := transaction(p, app, pragma+test.transaction); test.commits {
+							require.NoError(t, err)
+						} else {
+							require.ErrorContains(t, err, "would lack its row")
+							require.Equal(t, "ann bob", query(t, p.pool, "SELECT name FROM users"))
+						}
+					})
+				})
+			}
+		}
 	}
 }
 
