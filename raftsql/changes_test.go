@@ -173,8 +173,7 @@ func TestChangesReportARestore(t *testing.T) {
 func TestChangesReportASnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newFaultyCluster(t, raftsql.New(notes), quiet, func(cfg *replica.Config) { cfg.SnapshotBytes = 64 << 10 })
-		heard := listen(t, c.db(2))
-		heard()
+		resets := countResets(t, c.db(2))
 		require.NoError(t, c.db(1).Member().Lead(soon(t), 3))
 		c.CutOff(2)
 		time.Sleep(15 * time.Second)
@@ -184,8 +183,10 @@ func TestChangesReportASnapshot(t *testing.T) {
 			run(t, c.db(1).SQL(), "REPLACE INTO notes VALUES (1, randomblob(500000))")
 			require.NoError(t, c.db(1).Member().Snapshot(soon(t)))
 		}
+		forLostContact := resets.Load()
 		c.Heal()
-		require.Contains(t, heard(), "*")
+		time.Sleep(15 * time.Second)
+		require.Greater(t, resets.Load(), forLostContact)
 	})
 }
 
