@@ -58,7 +58,7 @@ func TestRebuildKeepsTheRowsOfOtherTables(t *testing.T) {
 					run(t, p.pool, fmt.Sprintf(customers, action))
 					require.NoError(t, transaction(p, app, rebuildUsers("true")), action)
 					err := transaction(p, app, rebuildUsers("id = 1"))
-					require.ErrorContains(t, err, `1 rows of "orders" without their row in "users"`, action)
+					require.ErrorContains(t, err, `rows of "orders" without their row in "users", 1 in all`, action)
 					require.NotErrorIs(t, err, replica.ErrNoEffect, "a retry would fail again")
 					require.Equal(t, "1 2 <nil>", read(t, c.DB(2), allOrders), action)
 					require.Equal(t, "ann bob", read(t, c.DB(2), "SELECT name FROM users"), action)

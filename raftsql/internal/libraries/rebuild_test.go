@@ -18,12 +18,13 @@ import (
 
 const (
 	// GORM finds a column only if it has quotes.
-	createShops = "CREATE TABLE `shops` (`id` INTEGER PRIMARY KEY, `name` TEXT, `city` TEXT);" + `
+	createShops = "CREATE TABLE `shops` (`id` INTEGER PRIMARY KEY AUTOINCREMENT, `name` TEXT, `city` TEXT);" + `
 CREATE TABLE prices (id INTEGER PRIMARY KEY, shop_id INTEGER REFERENCES shops (id) ON DELETE CASCADE, amount INTEGER);
-INSERT INTO shops VALUES (1, 'corner', 'Oslo');
+INSERT INTO shops VALUES (1, 'corner', 'Oslo'), (7, 'closed', 'Bergen');
+DELETE FROM shops WHERE id = 7;
 INSERT INTO prices VALUES (1, 1, 4), (2, 1, 5);
 `
-	rebuildShops = `CREATE TABLE rebuilt (id INTEGER PRIMARY KEY, name TEXT UNIQUE);
+	rebuildShops = `CREATE TABLE rebuilt (id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT UNIQUE);
 INSERT INTO rebuilt SELECT id, name FROM shops;
 DROP TABLE shops;
 ALTER TABLE rebuilt RENAME TO shops;
@@ -106,6 +107,9 @@ func TestToolsRebuildAParentAndKeepItsChildren(t *testing.T) {
 					FROM sqlite_schema, pragma_foreign_keys WHERE name = 'shops'`).Scan(&rebuilt, &enforced)
 				assert.True(t, rebuilt)
 				assert.True(t, enforced)
+				var lastID int
+				err = errors.Join(err, pool.QueryRowContext(ctx, "SELECT seq FROM sqlite_sequence WHERE name = 'shops'").Scan(&lastID))
+				assert.Equal(t, 7, lastID)
 				return err
 			}))
 		})
