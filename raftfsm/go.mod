@@ -5,7 +5,7 @@ go 1.26.0
 require (
 	github.com/hashicorp/go-hclog v1.6.3 // silences the log of hashicorp/raft
 	github.com/hashicorp/raft v1.7.3 // the interfaces that this module adapts
-	github.com/raft/raft v0.0.0-20270105215136-9a7eb80026e2
+	github.com/raft/raft v0.0.0-20270106062154-2b304f6ed335
 	github.com/stretchr/testify v1.12.1 // tests: assertions
 )
 
