@@ -173,6 +173,7 @@ func TestChangesReportARestore(t *testing.T) {
 func TestChangesReportASnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newFaultyCluster(t, raftsql.New(notes), quiet, func(cfg *replica.Config) { cfg.SnapshotBytes = 64 << 10 })
+		read(t, c.db(2), "SELECT 1") // the migration is a reset, too
 		resets := countResets(t, c.db(2))
 		require.NoError(t, c.db(1).Member().Lead(soon(t), 3))
 		c.CutOff(2)
