@@ -131,7 +131,7 @@ func isLocal(r *http.Request) bool {
 		}
 	}
 	_, known := access.KnownHost(r, nil)
-	return known
+	return known || r.Host == "" // a browser always names a host
 }
 
 // Serve answers requests until it fails. After Close, it returns http.ErrServerClosed.

@@ -47,6 +47,7 @@ func TestRequestsOnLoopback(t *testing.T) {
 		want          int
 	}{
 		"no tokens":                        {target: "localhost/a", want: own},
+		"HTTP/1.0 without a host":          {target: "/a", want: own},
 		"only an admin token":              {admin: adminToken, target: "127.0.0.1/a", want: own},
 		"a proxy":                          {admin: adminToken, target: "127.0.0.1/a", header: proxied, want: refused},
 		"the admin handler guards itself":  {admin: adminToken, target: "127.0.0.1/raft/status", header: proxied, want: admin},
@@ -67,6 +68,7 @@ func TestRequestsOnLoopback(t *testing.T) {
 			require.NoError(t, err)
 			defer port.Close()
 			w, r := httptest.NewRecorder(), httptest.NewRequest("POST", "http://"+tt.target, nil)
+			r.Host = r.URL.Host
 			for name, value := range tt.header {
 				r.Header.Set(name, value)
 			}

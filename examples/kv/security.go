@@ -50,7 +50,7 @@ var sameOrigin = http.NewCrossOriginProtection()
 // authorize returns nil if the sender may make this request. It also keeps out web pages in a browser on this server.
 func (c *config) authorize(r *http.Request) error {
 	switch {
-	case c.tls == nil && !c.insecure && !isLoopback(r.Host):
+	case c.tls == nil && !c.insecure && r.Host != "" && !isLoopback(r.Host): // a browser always names a host
 		return errNotLocal
 	case c.tls == nil:
 	case r.URL.Path == rafthttp.Path:

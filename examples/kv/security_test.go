@@ -36,11 +36,13 @@ func TestPlainHTTPServesOnlyLocalPrograms(t *testing.T) {
 	}{
 		{"localhost:1", "", false, true},
 		{"[::1]:1", "", false, true},
+		{"", "", false, true},               // HTTP/1.0
 		{"one.example:1", "", false, false}, // DNS rebinding, or a proxy
 		{"one.example:1", "", true, true},
 		{"localhost:1", "https://page.example", false, false},
 	} {
-		r := httptest.NewRequest("POST", "http://"+tt.host+"/bootstrap", nil)
+		r := httptest.NewRequest("POST", "/bootstrap", nil)
+		r.Host = tt.host
 		r.Header.Set("Origin", tt.origin)
 		require.Equal(t, tt.served, (&config{insecure: tt.insecure}).authorize(r) == nil, tt)
 	}

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -244,4 +245,10 @@ func TestPlainHTTPServesOnlyLocalPrograms(t *testing.T) {
 			require.Equal(t, tt.served, resp.StatusCode != http.StatusForbidden, tt)
 		}
 	}
+}
+
+func TestRequestWithoutAHostIsServed(t *testing.T) {
+	w := httptest.NewRecorder()
+	config{}.authorize(http.NotFoundHandler()).ServeHTTP(w, &http.Request{Method: "GET"})
+	require.Equal(t, http.StatusNotFound, w.Code)
 }

@@ -38,7 +38,7 @@ func (c config) authorize(next http.Handler) http.Handler {
 		switch {
 		case c.tls != nil && r.TLS.PeerCertificates[0].Subject.CommonName != clientName:
 			http.Error(w, "a client needs a certificate with the common name "+clientName, http.StatusForbidden)
-		case c.tls == nil && !c.insecure && !isLoopback(r.Host):
+		case c.tls == nil && !c.insecure && r.Host != "" && !isLoopback(r.Host): // a browser always names a host
 			http.Error(w, "without -tls or -insecure, the URL must have a loopback address", http.StatusForbidden)
 		default:
 			next.ServeHTTP(w, r)
