@@ -13,9 +13,9 @@ import (
 // further one after checkTicks.
 const mostPairs, checkTicks = 32, 10
 
-// ErraticDigest describes a Digest that has failed the test.
-const ErraticDigest = "Digest gives different results for the same state, so it cannot show whether the states are equal: " +
-	"fix that method, for example by sorting the keys of maps"
+// erraticDigest describes a Digest that has failed the test.
+const erraticDigest = "the method Digest gives different results for the same state, so it cannot show whether the states are equal: " +
+	"fix it, for example by sorting the keys of maps"
 
 // check is the test of the own Digest in a round.
 type check struct {
@@ -51,7 +51,7 @@ func (c *Comparison) Checked(v View, index uint64, equal bool) {
 	switch {
 	case !equal:
 		own.Check = Erratic
-		c.failure = Report{Index: index, Cause: errors.New(ErraticDigest)}
+		c.failure = Report{Index: index, Cause: errors.New(erraticDigest)}
 	case r.check.pairs >= mostPairs || v.Now >= r.check.since+checkTicks:
 		own.Check = Repeatable
 	default:
@@ -72,5 +72,5 @@ func (c *Comparison) dismissErratic(v View, r *round, summed []uint64) error {
 			c.note(v, id, Finding{Index: r.index, Sums: len(summed)})
 		}
 	}
-	return fmt.Errorf("replica: on members %v, %s", erratic, ErraticDigest)
+	return fmt.Errorf("replica: on members %v, %s", erratic, erraticDigest)
 }
