@@ -9,7 +9,7 @@ require (
 	github.com/prometheus/client_golang v1.23.2 // metrics
 	github.com/prometheus/client_model v0.6.2 // tests of the deployment files
 	github.com/prometheus/common v0.67.5 // tests of the deployment files
-	github.com/raft/raft v0.0.0-20270106071814-6f387c494e2b
+	github.com/raft/raft v0.0.0-20270106072601-7a56ad1c32ec
 	github.com/stretchr/testify v1.12.1 // tests: assertions
 	go.yaml.in/yaml/v3 v3.0.5 // tests of the deployment files
 	golang.org/x/sync v0.25.0 // groups of goroutines and semaphores

@@ -5,7 +5,7 @@ go 1.26.0
 require (
 	github.com/hashicorp/go-hclog v1.6.3 // silences the log of hashicorp/raft
 	github.com/hashicorp/raft v1.7.3 // the interfaces that this module adapts
-	github.com/raft/raft v0.0.0-20270106071814-6f387c494e2b
+	github.com/raft/raft v0.0.0-20270106072601-7a56ad1c32ec
 	github.com/stretchr/testify v1.12.1 // tests: assertions
 )
 

@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/ncruces/go-sqlite3 v0.38.0 // SQLite without cgo
-	github.com/raft/raft v0.0.0-20270106071814-6f387c494e2b
+	github.com/raft/raft v0.0.0-20270106072601-7a56ad1c32ec
 	github.com/stretchr/testify v1.12.1 // tests: assertions
 	golang.org/x/sys v0.50.0 // protects the end of the stack of SQLite
 )
