@@ -1,19 +1,19 @@
 module github.com/raft/raft/raftsql
 
-go 1.26.0
+go 1.27.0
 
 require (
-	github.com/ncruces/go-sqlite3 v0.38.0 // SQLite without cgo
+	github.com/ncruces/go-sqlite3 v0.39.1 // SQLite without cgo
 	github.com/raft/raft v0.0.0-20270106072601-7a56ad1c32ec
 	github.com/stretchr/testify v1.12.1 // tests: assertions
-	golang.org/x/sys v0.50.0 // protects the end of the stack of SQLite
+	golang.org/x/sys v0.51.0 // protects the end of the stack of SQLite
 )
 
 require (
 	github.com/anishathalye/porcupine v1.3.1 // indirect
-	github.com/ncruces/go-sqlite3-wasm/v6 v6.7.35401 // indirect
+	github.com/ncruces/go-sqlite3-wasm/v6 v6.9.35500 // indirect
 	github.com/ncruces/julianday v1.0.0 // indirect
-	go.yaml.in/yaml/v3 v3.0.5 // indirect
-	golang.org/x/text v0.44.0 // indirect
+	go.yaml.in/yaml/v3 v3.0.6 // indirect
+	golang.org/x/text v0.45.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 )

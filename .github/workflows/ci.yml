@@ -28,7 +28,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache-dependency-path: "**/go.sum"
       - name: Let tests mount disks and make networks in namespaces of their own
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
@@ -45,7 +45,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache-dependency-path: "**/go.sum"
       - name: Let tests mount disks and make networks in namespaces of their own
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
@@ -63,7 +63,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false # this job ends first, and would save a cache without compiled packages
       - run: .ci/pin check
 
@@ -78,7 +78,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache-dependency-path: "**/go.sum"
       - name: Let tests mount disks and make networks in namespaces of their own
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
@@ -99,7 +99,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache-dependency-path: "**/go.sum"
       - name: Let tests mount disks and make networks in namespaces of their own
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
@@ -142,7 +142,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache-dependency-path: "**/go.sum"
       - run: go test ./...
       - if: ${{ !cancelled() }}
@@ -173,7 +173,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache-dependency-path: "**/go.sum"
       - name: Let tests mount disks and make networks in namespaces of their own
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0

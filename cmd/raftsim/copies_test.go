@@ -19,7 +19,7 @@ func TestMutantsAreNotKilledByFaultsOfTheLibrary(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m, _ := mutants.ByName(number)
 			files := fstest.MapFS{
-				"go.mod":              {Data: []byte("module " + modulePath + "\ngo 1.26\n")},
+				"go.mod":              {Data: []byte("module " + modulePath + "\ngo 1.27\n")},
 				"cmd/raftsim/main.go": {Data: []byte(`package main; func main() { panic("always") }`)},
 			}
 			if m.Test != "" {

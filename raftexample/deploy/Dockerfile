@@ -1,6 +1,6 @@
 # From the root of the repository:
 #   docker build -f raftexample/deploy/Dockerfile --build-arg REVISION=$(git rev-parse HEAD) .
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY . .
 # .dockerignore excludes .git, so the build gets the revision as an argument.

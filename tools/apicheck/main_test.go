@@ -12,7 +12,7 @@ type files map[string]string
 
 // write returns the directory of a module with these files.
 func (f files) write(t *testing.T) string {
-	all := fstest.MapFS{"go.mod": {Data: []byte("module example.com/m\ngo 1.26\n")}}
+	all := fstest.MapFS{"go.mod": {Data: []byte("module example.com/m\ngo 1.27\n")}}
 	for name, text := range f {
 		all[name] = &fstest.MapFile{Data: []byte(text)}
 	}

@@ -127,7 +127,7 @@ func exactly(names ...string) string {
 // sample returns a module whose package p has one test, TestA.
 func sample(t *testing.T, body string) tree {
 	tr := tree{dir: t.TempDir()}
-	write(t, tr.path("go.mod"), "module sample\ngo 1.26\n")
+	write(t, tr.path("go.mod"), "module sample\ngo 1.27\n")
 	write(t, tr.path("p", "a_test.go"), `package p_test; import "testing"; func TestA(t *testing.T) { `+body+` }`)
 	return tr
 }

@@ -31,7 +31,7 @@ func TestDetect(t *testing.T) {
 	t.Setenv("RAFTTEST_LONG", "")
 	tree, dir := t.TempDir(), t.TempDir()
 	require.NoError(t, os.CopyFS(tree, fstest.MapFS{
-		"go.mod":    {Data: []byte("module a\ngo 1.26\n")},
+		"go.mod":    {Data: []byte("module a\ngo 1.27\n")},
 		"a.go":      {Data: []byte(program)},
 		"a_test.go": {Data: []byte(testsOfProgram)},
 	}))

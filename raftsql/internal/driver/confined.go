@@ -138,8 +138,7 @@ func (e extension) disable(c *sqlite3.Conn) error {
 		return c.Exec("DETACH " + sqlite3.Quote(e.name))
 	case "module":
 		refuse := func(*sqlite3.Conn, string, string, string, ...string) (sqlite3.VTab, error) { return nil, refusal }
-		//lint:ignore SA1019 The generic method needs Go 1.27.
-		return sqlite3.CreateModule(c, e.name, nil, refuse)
+		return c.CreateModule(e.name, nil, refuse)
 	}
 	return c.CreateFunction(e.name, e.arguments, 0, func(ctx sqlite3.Context, _ ...sqlite3.Value) {
 		ctx.ResultError(fmt.Errorf("%w: if the function is harmless, register it with the flag sqlite3.INNOCUOUS", refusal))

@@ -58,8 +58,7 @@ func newStack(raw *sqlite3.Conn) (s stack, err error) {
 		return noExtension{}
 	}
 	layout := func() (size, alignment, _, _ int64) { return stackRegion, stackGuardSize, 0, 0 }
-	//lint:ignore SA1019 The generic method needs Go 1.27.
-	if err := sqlite3.ExtensionInit(raw, reserve, layout); err != nil {
+	if err := raw.ExtensionInit(reserve, layout); err != nil {
 		return stack{}, err
 	}
 	if err != nil {

@@ -30,8 +30,7 @@ func TestStringsBelowTheStackCanBeRead(t *testing.T) {
 		}))
 		return noExtension{}
 	}
-	//lint:ignore SA1019 The generic method needs Go 1.27.
-	require.NoError(t, sqlite3.ExtensionInit(c.raw, read, func() (_, _, _, _ int64) { return }))
+	require.NoError(t, c.raw.ExtensionInit(read, func() (_, _, _, _ int64) { return }))
 }
 
 func TestPanicOfSQLiteNamesItsLimit(t *testing.T) {

@@ -1,14 +1,14 @@
 module github.com/raft/raft/rafttest/internal/realparts
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/cockroachdb/pebble/v2 v2.1.7 // must work under rafttest
 	github.com/dgraph-io/badger/v4 v4.9.6 // must work under rafttest
 	github.com/raft/raft v0.99.0
 	github.com/stretchr/testify v1.12.1 // tests: assertions
-	go.etcd.io/bbolt v1.5.0 // must work under rafttest
-	golang.org/x/net v0.60.0 // its nettest checks the simulated connections
+	go.etcd.io/bbolt v1.5.1 // must work under rafttest
+	golang.org/x/net v0.65.0 // its nettest checks the simulated connections
 	google.golang.org/grpc v1.86.0 // must work under rafttest
 	google.golang.org/protobuf v1.36.12 // encodes messages
 )
@@ -51,10 +51,10 @@ require (
 	go.opentelemetry.io/otel/metric v1.47.0 // indirect
 	go.opentelemetry.io/otel/trace v1.47.0 // indirect
 	go.yaml.in/yaml/v2 v2.4.3 // indirect
-	go.yaml.in/yaml/v3 v3.0.5 // indirect
+	go.yaml.in/yaml/v3 v3.0.6 // indirect
 	golang.org/x/exp v0.0.0-20241009180824-f66d83c29e7c // indirect
-	golang.org/x/sys v0.50.0 // indirect
-	golang.org/x/text v0.44.0 // indirect
+	golang.org/x/sys v0.51.0 // indirect
+	golang.org/x/text v0.45.0 // indirect
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20261214173527-5f09e1c32006 // indirect
 	pgregory.net/rapid v1.3.0 // indirect
 )
