@@ -7,13 +7,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -203,7 +203,7 @@ func TestNodeServesDuringSlowReads(t *testing.T) {
 	for _, tt := range cases {
 		for mode, background := range map[string]bool{"background": true, "blocking": false} {
 			t.Run(tt.name+"/"+mode, func(t *testing.T) {
-				race.Bubble(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					c := newColdCluster(t, background)
 					term, usual := c.member(1).Status().Term, c.write()
 					last, began := tt.prepare(c), time.Now()

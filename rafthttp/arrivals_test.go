@@ -5,11 +5,10 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/raft/raft/internal/testing/race"
 )
 
 // cutConn delivers only so many reads.
@@ -67,7 +66,7 @@ func TestBackoffEndsAtEachRestart(t *testing.T) {
 
 // The peer has not restarted, so its instance stays the same.
 func TestBackoffEndsAfterAnOutage(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := arrivals{cfg: &Config{DialTimeout: DefaultDialTimeout, BackoffMax: DefaultBackoffMax, IdleTimeout: DefaultIdleTimeout}}
 		require.True(t, a.connected(0))
 		a.disconnected(time.Millisecond)

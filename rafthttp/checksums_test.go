@@ -11,13 +11,13 @@ import (
 	"os"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/checked"
 	"github.com/raft/raft/internal/testing/garble"
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -88,7 +88,7 @@ func TestFlippedBitChangesNoHandshake(t *testing.T) {
 }
 
 func TestChecksumsTellASlowLinkFromASilentOne(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		sender, receiver := net.Pipe()
 		in := checkedFrames(receiver, receiver, 1000, time.Second, nil)
 		go func() {

@@ -2,11 +2,10 @@ package rafthttp
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/raft/raft/internal/testing/race"
 )
 
 // startAs starts a process with id 2 at a host, which it advertises. It connects to member 1.
@@ -34,7 +33,7 @@ func TestNoDetourToDuplicateID(t *testing.T) {
 		{"the member moves after the duplicate is gone", []int{start * 2, start * 3, stop * 3, stop * 2, start * 4}, 4},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			race.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				n, running := &pipeNet{}, map[int]*member{}
 				a := n.member(t, 1)
 				require.NoError(t, a.AddPeer(2, "http://m2"))
@@ -56,7 +55,7 @@ func TestNoDetourToDuplicateID(t *testing.T) {
 }
 
 func TestDuplicateIsNoticedAtOnceAndUpdatePeerOverrides(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n, log := &pipeNet{}, &warnings{}
 		a := n.member(t, 1, log.collect)
 		require.NoError(t, a.AddPeer(2, "http://m2"))
@@ -74,7 +73,7 @@ func TestDuplicateIsNoticedAtOnceAndUpdatePeerOverrides(t *testing.T) {
 
 // Member 1 was paused while member 2 moved. The handshakes of the stopped process arrive between those of the new one.
 func TestLateHandshakesAreNoDuplicate(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := &pipeNet{}
 		a := n.member(t, 1)
 		require.NoError(t, a.AddPeer(2, "http://m2"))

@@ -8,11 +8,11 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -49,7 +49,7 @@ func (n *tlsNet) start(id uint64, host, certificate string) *member {
 }
 
 func withTLSNet(t *testing.T, test func(*testing.T, *tlsNet)) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { wait(time.Minute) }) // on a pipe, an alert waits for a reader
 		test(t, &tlsNet{pipeNet: pipeNet{listeners: map[string]*pipeListener{}}, t: t, pki: newPKI(t)})
 	})

@@ -8,12 +8,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftpb"
 )
@@ -153,7 +153,7 @@ func (l *allLines) String() string {
 }
 
 func TestNewFaultIsLoggedAtOnce(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		lines := &allLines{}
 		log := limitedLog{log: slog.New(slog.NewTextHandler(lines, nil)), lines: map[string]line{}}
 		for range 3600 {

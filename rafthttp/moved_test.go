@@ -5,12 +5,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -52,7 +52,7 @@ func TestOldURLOfConnectedPeer(t *testing.T) {
 		{"no other URL is known", []string{"http://old"}, "", false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			race.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				n, log := &pipeNet{}, &warnings{}
 				a := n.member(t, 1, log.collect)
 				b := n.member(t, 2, func(cfg *Config, _ *fakeRaft) { cfg.AdvertiseURL = tt.advertised })

@@ -9,10 +9,9 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/raft/raft/internal/testing/race"
 )
 
 func refuseToDial(context.Context, string, string) (net.Conn, error) {
@@ -75,7 +74,7 @@ func TestSenderWritesNothingInTheClearToOtherServers(t *testing.T) {
 		{tcpAddr("127.0.0.1:1"), false, true},
 		{&net.UnixAddr{Name: "/run/two.sock"}, false, true},
 	} {
-		race.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			n := &pipeNet{}
 			a, b := n.member(t, 1, func(cfg *Config, _ *fakeRaft) {
 				cfg.Plaintext = tt.plaintext

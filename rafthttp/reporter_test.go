@@ -9,11 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/testing/race"
 )
 
 func runReporter(t *testing.T, test func(r *reporter, fake *fakeRaft)) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fake := &fakeRaft{}
 		r := newReporter(fake, nil)
 		ctx, cancel := context.WithCancel(t.Context())

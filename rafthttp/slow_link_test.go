@@ -12,11 +12,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftpb"
 )
@@ -151,7 +151,7 @@ func addTLSToDialer(cfg *Config, client *tls.Config) {
 }
 
 func runVirtual(t *testing.T, name string, test func(*testing.T)) {
-	t.Run(name, func(t *testing.T) { race.Bubble(t, test) })
+	t.Run(name, func(t *testing.T) { synctest.Test(t, test) })
 }
 
 func testLinks(t *testing.T, links ...slowLink) {

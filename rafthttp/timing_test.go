@@ -17,7 +17,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -121,7 +120,7 @@ func wait(d time.Duration) {
 
 // pipePair runs a test with two connected members in virtual time.
 func pipePair(t *testing.T, test func(t *testing.T, n *pipeNet, a, b *member), options ...option) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := &pipeNet{}
 		a, b := n.member(t, 1, options...), n.member(t, 2, options...)
 		require.NoError(t, a.AddPeer(2, b.url))
@@ -261,7 +260,7 @@ func shakePipe(t *testing.T, n *pipeNet, m *member, kind streamKind) (c *conn, r
 
 // onePipeMember runs a test with member 2. Member 1 is its peer, but does not run.
 func onePipeMember(t *testing.T, test func(t *testing.T, n *pipeNet, b *member), options ...option) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := &pipeNet{}
 		b := n.member(t, 2, options...)
 		require.NoError(t, b.AddPeer(1, "http://m1"))
@@ -316,7 +315,7 @@ func TestTimingSilentSenderIsCutOff(t *testing.T) {
 }
 
 func TestTimingStuckReceiverIsCutOff(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := &pipeNet{}
 		a := n.member(t, 1)
 		released := make(chan struct{})
@@ -481,7 +480,7 @@ func TestTimingRemovedPeerIsCutOff(t *testing.T) {
 
 func TestWrittenMessagesLeaveTheQueue(t *testing.T) {
 	const size = 2 << 20
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := &pipeNet{}
 		a := n.member(t, 1, func(cfg *Config, _ *fakeRaft) {
 			cfg.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {

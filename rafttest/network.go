@@ -16,7 +16,6 @@ import (
 
 	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/disk"
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/rafttest/internal/memnet"
 	"github.com/raft/raft/replica"
@@ -30,8 +29,6 @@ import (
 // processes are stopped when the test ends. Methods may be called from any goroutine, but only one at
 // a time may start or stop the process of a server. A mistake, such as an unknown id, fails the test
 // with t.Fatalf.
-//
-// Inside testing/synctest, the race detector runs on one processor until the test ends: see [Bubble].
 type Network struct {
 	t         testing.TB
 	founders  uint64
@@ -71,7 +68,6 @@ func NewNetwork(t testing.TB, founders int, configure ...func(*replica.Config)) 
 	if founders < 0 {
 		t.Fatalf("rafttest: the number of initial members (%d) must not be negative", founders)
 	}
-	race.GuardBubble(t)
 	n := &Network{
 		t: t, founders: uint64(founders), configure: configure, began: time.Now(), servers: map[uint64]*server{},
 		root: t.TempDir(),

@@ -88,7 +88,6 @@ func (c *congestedConn) Read(b []byte) (int, error) {
 func (c *congestedConn) send(packet []byte, delay time.Duration) {
 	before, done := c.last, make(chan struct{})
 	c.last = done
-	// In a bubble, concurrent calls of time.AfterFunc without a delay can crash the race detector of Go 1.26.
 	go func() {
 		defer close(done)
 		time.Sleep(delay)

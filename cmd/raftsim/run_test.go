@@ -6,12 +6,12 @@ import (
 	"errors"
 	"reflect"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 )
@@ -119,7 +119,7 @@ func TestRunFailureDoesNotWaitForHigherSeeds(t *testing.T) {
 }
 
 func TestRunEndsAtTimeLimit(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := &batch{
 			seeds: seedRange{first: 1, last: open}, parallel: 2, maxFailures: 1, limit: 50 * time.Millisecond,
 			simulate: func(seed uint64, p *rafttest.Pulse) (outcome, error) {

@@ -3,12 +3,12 @@ package main
 import (
 	"bytes"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 )
@@ -35,7 +35,7 @@ func TestWatchdogReportsHangingSeed(t *testing.T) {
 		{"the seed is still running at the time limit", 0, 5 * time.Second, mostIdle},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			race.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				hangs := make(chan struct{})
 				defer close(hangs)
 				dog := newWatchdog()
@@ -65,7 +65,7 @@ func TestWatchdogReportsHangingSeed(t *testing.T) {
 }
 
 func TestWatchdogIgnoresSlowSeed(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		dog := newWatchdog()
 		dog.heap = func() uint64 { return uint64(time.Now().Unix()) << 32 }
 		b := &batch{
@@ -106,7 +106,7 @@ func (s hanging) Apply([]byte) []byte {
 }
 
 func TestWatchdogShowsStackOfHangingSeed(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		letGo := make(chan struct{})
 		defer close(letGo)
 		f, err := parseRun([]string{"-seeds", "1-", "-for", "1h", "-parallel", "1", "-out", t.TempDir()}, streams{})

@@ -13,13 +13,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
-	"github.com/raft/raft/rafttest"
 )
 
 // bubble runs members in virtual time, with disks in memory and pipes as connections.
@@ -47,7 +47,7 @@ func inBubble(t *testing.T, test func(*testing.T, *bubble)) {
 	// Two collections empty each sync.Pool. A database may keep channels in one, and they work only in their own bubble.
 	defer runtime.GC()
 	defer runtime.GC()
-	rafttest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := &bubble{t: t, port: 7000, snapshotEvery: 1000, disks: map[uint64]*memfs.FS{}, launches: map[uint64]*launch{}}
 		defer func() {
 			b.stop(slices.Collect(maps.Keys(b.launches))...)

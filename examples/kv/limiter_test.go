@@ -12,11 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/tier"
-	"github.com/raft/raft/rafttest"
 )
 
 func TestLimiterServesNewestFirstOnlyAfterATimeout(t *testing.T) {
-	rafttest.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var l limiter
 		order := func(patience time.Duration) (served []int) {
 			require.NoError(t, l.acquire(t.Context(), maxInFlight))

@@ -7,15 +7,14 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
-
-	"github.com/raft/raft/internal/testing/race"
 )
 
 func TestQueueIsBoundedAndKeepsTheOrder(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var text bytes.Buffer
 		q := New(slog.New(slog.NewTextHandler(&text, nil)), time.Millisecond)
 		logger, blocked, began := q.Logger().With("member", 1), make(chan struct{}), time.Now()
@@ -40,7 +39,7 @@ func TestQueueIsBoundedAndKeepsTheOrder(t *testing.T) {
 }
 
 func TestWriterNeverWaitsAndCountsFailures(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		q, began := New(slog.New(slog.DiscardHandler), 0), time.Now()
 		reader, pipe := io.Pipe()
 		line := []byte("a")

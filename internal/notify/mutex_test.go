@@ -7,12 +7,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
-
-	"github.com/raft/raft/internal/testing/race"
 )
 
 func TestMutexLetsTimePassAndKeepsTheOrder(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var m Mutex
 		var all sync.WaitGroup
 		var order []int

@@ -25,7 +25,7 @@ var layers = []string{
 }
 
 // foundations are the other packages that all layers may import, beside the standard library and protobuf.
-var foundations = []string{"", "progress", "raftlog", "raftpb", "internal/certchain", "internal/certname", "internal/checked", "internal/corehooks", "internal/confchange", "internal/fileread", "internal/loghooks", "internal/logqueue", "internal/metrics", "internal/notify", "internal/oserr", "internal/phrase", "internal/prefetch", "internal/processors", "internal/reuse"}
+var foundations = []string{"", "progress", "raftlog", "raftpb", "internal/certchain", "internal/certname", "internal/checked", "internal/corehooks", "internal/confchange", "internal/fileread", "internal/loghooks", "internal/logqueue", "internal/metrics", "internal/notify", "internal/oserr", "internal/phrase", "internal/prefetch", "internal/reuse"}
 
 // parse returns the files of a package, without its tests.
 func parse(t *testing.T, path string) (*token.FileSet, []*ast.File) {

@@ -14,12 +14,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/ports"
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/internal/must"
@@ -320,7 +320,7 @@ func TestRetryNotAfterPermanentError(t *testing.T) {
 }
 
 func TestTimeoutLeavesTimeForAnswer(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		hc := &http.Client{Transport: late{}}
 		c := must.Do(client.New(client.Config{Endpoints: []string{"http://127.0.0.1:1"}, HTTP: hc}))
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)

@@ -17,7 +17,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/internal/must"
@@ -47,7 +46,7 @@ type gathering struct {
 // gather runs a test in a synctest bubble, where waiting takes no real time.
 func gather(t *testing.T, cfg client.Config, test func(t *testing.T, g *gathering)) {
 	t.Helper()
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := &gathering{t: t, errs: map[string]error{}}
 		cfg.HTTP = &http.Client{Transport: g}
 		if cfg.Endpoints == nil {

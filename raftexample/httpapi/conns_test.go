@@ -21,7 +21,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/internal/must"
@@ -195,7 +194,7 @@ func (p *pipes) Addr() net.Addr { return &net.TCPAddr{} }
 
 // Browsers open connections that they may never use. A shutdown must not wait for these.
 func TestShutdownIgnoresUnusedConnections(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		conns := make(chan net.Conn)
 		p := &pipes{conns: conns, close: sync.OnceFunc(func() { close(conns) })}
 		server := httpapi.NewServer(httpapi.New(newFakeStore(), httpapi.Options{}))
@@ -268,7 +267,7 @@ func TestReadsAreLimited(t *testing.T) {
 		{"lists", "/kv/", 200, 4, 64},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			race.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				store := newFakeStore()
 				var now, most int
 				var mu sync.Mutex

@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/internal/must"
 )
@@ -130,7 +130,7 @@ func TestTokenWithQuotationMarksIsUsedWithAWarning(t *testing.T) {
 
 // The log must show that clients are refused, but a flood of refusals must not fill it.
 func TestRefusalsAreLoggedSeldom(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h, _, log := guarded(t, secret)
 		server := httpapi.ServerLog(slog.New(slog.NewTextHandler(log, nil)))
 		lines := func() int { return strings.Count(log.String(), "WARN") }

@@ -12,11 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/notify"
-	"github.com/raft/raft/internal/testing/race"
 )
 
 func TestDiskFullIsNoticed(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var free atomic.Int64 // the free bytes; negative if unknown
 		r := room{reserve: 64, log: slog.New(slog.DiscardHandler), left: func() (uint64, error) {
 			if n := free.Load(); n >= 0 {
@@ -40,7 +39,7 @@ func TestDiskFullIsNoticed(t *testing.T) {
 }
 
 func TestDiskFullCountsRunningWrites(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		free := uint64(100)
 		r := room{reserve: 60, log: slog.New(slog.DiscardHandler), left: func() (uint64, error) { return free, nil }}
 		take := func(size int) (done func()) {
@@ -74,7 +73,7 @@ func TestDiskFullNeedsReserve(t *testing.T) {
 }
 
 func TestDiskFullAcceptsNeededAppends(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const large = smallAppend + 1
 		r := room{reserve: 1 << 30, log: slog.New(slog.DiscardHandler), left: func() (uint64, error) { return 1 << 28, nil }}
 		require.True(t, r.admitAppend(7, 6, smallAppend))

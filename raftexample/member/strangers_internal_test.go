@@ -3,12 +3,12 @@ package member
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/rafthttp"
@@ -16,7 +16,7 @@ import (
 )
 
 func TestUnknownMembersAreForgotten(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		members := []api.Member{{ID: 1}, {ID: 2}}
 		var s strangers
 		for id := range uint64(maxStrangers) {

@@ -14,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/kvstore"
@@ -305,7 +304,7 @@ var errUnexpected = errors.New("not expected by this test")
 // The member stops at the end of the test.
 func onBench(t *testing.T, cfg Config, test func(t *testing.T, b *bench)) {
 	t.Helper()
-	race.Bubble(t, func(t *testing.T) { test(t, newBench(t, cfg)) })
+	synctest.Test(t, func(t *testing.T) { test(t, newBench(t, cfg)) })
 }
 
 func benchCase(t *testing.T, name string, test func(t *testing.T, b *bench)) {

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/kvstore"
@@ -88,7 +87,7 @@ func TestTicksDoNotWaitForSave(t *testing.T) {
 }
 
 func TestTicksAfterPause(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, Config{TickInterval: time.Second})
 		time.Sleep(2*time.Second + 1)
 		b.raft.pause.Store(int64(5 * time.Second)) // the next tick, at 3 s, takes 5 s

@@ -15,7 +15,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftexample/kvstore"
 	"github.com/raft/raft/raftpb"
 )
@@ -302,7 +301,7 @@ func TestLeaderWatch(t *testing.T) {
 }
 
 func withPeers(t *testing.T, test func(t *testing.T, f *fakeTransport, p *peers)) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeTransport()
 		p := newPeers(1, f, time.Second, slog.New(slog.DiscardHandler))
 		defer p.stop()
@@ -394,7 +393,7 @@ func TestPeerURLs(t *testing.T) {
 }
 
 func TestYieldIsLimited(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		times, takes := 0, maxYield
 		c := newCourtesy()
 		c.yield = func() {
@@ -417,7 +416,7 @@ func TestYieldIsLimited(t *testing.T) {
 }
 
 func TestStatsRoundTrips(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		trips := newTrips()
 		beat := []*raftpb.Message{{Type: raftpb.MsgApp, To: 3}, {Type: raftpb.MsgHeartbeat, To: 2}}
 		answer := &raftpb.Message{Type: raftpb.MsgHeartbeatResp, From: 2}
@@ -465,7 +464,7 @@ func (o *observer) Saved(_ time.Duration, synced bool) {
 func (o *observer) Applied(_ time.Duration, entries int) { o.applied.Add(int64(entries)) }
 
 func TestStatsCounters(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		o := &observer{}
 		b := newBench(t, Config{Observer: o})
 		b.handle(raft.Ready{Entries: entries(1, 3), MustSync: true})

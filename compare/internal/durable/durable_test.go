@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -124,7 +125,7 @@ func (n stalledNode) write(context.Context, int, []byte) error {
 }
 
 func TestStallDelaysAllCallsThatAreDue(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := &member{node: stalledNode{until: time.Now().Add(100 * ms)}, cfg: Config{Groups: 1}}
 		o, err := Load{Member: 1, Rate: 1000, For: time.Second}.run(m)
 		require.NoError(t, err)

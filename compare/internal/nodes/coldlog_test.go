@@ -2,12 +2,12 @@ package nodes
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/compare/internal/measure"
-	"github.com/raft/raft/internal/testing/race"
 )
 
 func valuesOf(sample measure.Sample) map[string]float64 {
@@ -33,7 +33,7 @@ func TestFiguresFollowFromTheDisk(t *testing.T) {
 	}
 	for _, side := range ColdLog(1)[1].Sides {
 		t.Run(side.Library, func(t *testing.T) {
-			race.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				sample, err := side.Run()
 				require.NoError(t, err)
 				figures := valuesOf(sample)

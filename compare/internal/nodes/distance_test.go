@@ -2,19 +2,18 @@ package nodes
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/raft/raft/internal/testing/race"
 )
 
 // In virtual time, only the links count.
 func TestWritesTakeTheTimeOfTheLink(t *testing.T) {
 	for _, library := range []string{ours, etcdWide, etcdBatched} {
 		for _, atOnce := range []int{1, 1000} {
-			race.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				sample, err := writeAt(starters[library], make([]time.Duration, atOnce))
 				require.NoError(t, err)
 				assert.EqualValues(t, atOnce, sample.Work.Done)
@@ -31,7 +30,7 @@ func TestWritesTakeTheTimeOfTheLink(t *testing.T) {
 
 func TestFailoverTakesATimeoutAndThreeRoundTrips(t *testing.T) {
 	for _, library := range []string{ours, etcdSame} {
-		race.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			took, terms, err := failover(starters[library])
 			require.NoError(t, err)
 			assert.Greater(t, took, 8*longTick+3*longRoundTrip, library)

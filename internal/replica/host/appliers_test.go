@@ -8,13 +8,11 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/raft/raft/internal/testing/race"
 )
 
 // Each round adds runners together, of which every second one hangs until the round ends.
 func TestAppliersLetNoRunnerWait(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var running sync.WaitGroup
 		var alive atomic.Int64
 		done := make(chan struct{})
@@ -50,7 +48,7 @@ func TestAppliersLetNoRunnerWait(t *testing.T) {
 
 // Otherwise the runner never becomes idle, and Close hangs.
 func TestAppliersRunWorkThatArrivesWithTheEnd(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		done := make(chan struct{})
 		a := appliers{done: done, wake: make(chan struct{}, 1), spawn: func(f func()) { go f() }}
 		machine := &sum{}

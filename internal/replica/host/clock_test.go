@@ -16,7 +16,6 @@ import (
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/transport"
 	"github.com/raft/raft/internal/replica/wire"
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
 )
@@ -43,7 +42,7 @@ func newClockHost(engines ...*engine.Engine) *Host {
 // withRunningClock runs a host with two idle workers in virtual time. The function `at` lets the time
 // pass until half a tick after the given tick.
 func withRunningClock(t *testing.T, test func(t *testing.T, h *Host, at func(tick int))) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		log, err := raftlog.Open("log", raftlog.Options{FS: memfs.New(), Logger: slog.New(slog.DiscardHandler)})
 		require.NoError(t, err)
 		defer log.Close()

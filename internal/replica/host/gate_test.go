@@ -8,13 +8,11 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
-
-	"github.com/raft/raft/internal/testing/race"
 )
 
 // A backup and the runner may both want to call Snapshot.
 func TestSnapshotsAreTakenInTurn(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var g gate
 		began, ended := time.Now(), make(chan error)
 		take := func(timeout time.Duration) {

@@ -9,12 +9,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/raft/raft/internal/testing/race"
 )
 
 func TestCallLimitAdmitsNextWhenOneLeaves(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := NewLimit(1)
 		require.True(t, l.Enter(t.Context(), nil))
 		entered := make(chan bool, 1)
@@ -28,7 +26,7 @@ func TestCallLimitAdmitsNextWhenOneLeaves(t *testing.T) {
 }
 
 func TestCallLimitFreesPlaceOfAbandonedCall(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := NewLimit(1)
 		require.True(t, l.Enter(t.Context(), nil))
 		ended := make(chan struct{})

@@ -14,7 +14,6 @@ import (
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/replica/wire"
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -184,7 +183,7 @@ func TestReadWaitsForEarlierTasks(t *testing.T) {
 func TestMachineDoesNotChangeDuringRead(t *testing.T) {
 	files := testFiles(t)
 	for name, task := range map[string]engine.Task{"Apply": commands(8, 8), "Restore": {Restore: saveAt(t, files, 9, false)}} {
-		race.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			machine := &sum{n: 7}
 			r := connected(typed(machine), files)
 			require.NoError(t, (&Member{runner: r.Runner}).See(t.Context(), func() {
@@ -302,7 +301,7 @@ func TestCommandHasItsOwnMemory(t *testing.T) {
 
 // The file would have right checksums, but only a part of the state.
 func TestSnapshotThatIgnoresItsInterruptionGetsNoFile(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		files, proceed := testFiles(t), make(chan struct{})
 		r := connected(typed(&snapshottingSum{snapshot: func() (func(io.Writer) error, error) {
 			return func(w io.Writer) error { <-proceed; _, _ = w.Write([]byte("state")); return nil }, nil

@@ -10,8 +10,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/raft/raft/internal/testing/race"
 )
 
 // With the race detector, the plain variable shows whether the lock excludes and orders.
@@ -46,7 +44,7 @@ func TestStateLockExcludesReadersThatGiveUp(t *testing.T) {
 }
 
 func TestStateLockLetsReadersInBetweenTwoWrites(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var l stateLock
 		l.lock()
 		read := false
@@ -77,7 +75,7 @@ func TestStateLockAdmitsReaderThatGivesUpTooLate(t *testing.T) {
 }
 
 func TestStateLockWriterWaitsForLastReader(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var l stateLock
 		var writes atomic.Bool
 		for range 2 {

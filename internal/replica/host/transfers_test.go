@@ -12,14 +12,13 @@ import (
 
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
 )
 
 // Both transfers may use the same file. The disk fails here, so the second one needs no network.
 func TestSnapshotTransferWaitsForTheOneItReplaces(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fs, quiet := memfs.New(), slog.New(slog.DiscardHandler)
 		fs.Fault = func(memfs.Op) error { return io.ErrShortWrite }
 		log, err := raftlog.Open("log", raftlog.Options{FS: memfs.New(), Synchronous: true, Logger: quiet})

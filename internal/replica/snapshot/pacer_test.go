@@ -5,19 +5,19 @@ import (
 	"io"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/wire"
-	"github.com/raft/raft/internal/testing/race"
 )
 
 // Two writers with the same pacer share its rate. A writer stops waiting if the pacer's context is
 // cancelled, or if the writer's member ends.
 func TestSnapshotRateLimit(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		w := pacedWriter{Writer: io.Discard, pacer: NewPacer(ctx, 1<<20)}
 		start := time.Now()
@@ -51,7 +51,7 @@ func TestSnapshotRateLimit(t *testing.T) {
 // When many transfers share the snapshot rate, no transfer may pause so long that its receiver
 // gives up. Many groups send their snapshots at once when a host is replaced, for example.
 func TestSnapshotRateIsSharedByManyTransfers(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := NewPacer(t.Context(), MinRate)
 		var users sync.WaitGroup
 		for range 1000 {

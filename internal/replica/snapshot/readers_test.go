@@ -8,13 +8,13 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/wire"
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftlog/memfs"
 )
 
@@ -100,7 +100,7 @@ func TestSnapshotTransferWithoutDescriptors(t *testing.T) {
 }
 
 func TestSnapshotRestoreWaitsForADescriptor(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fs, d := windowsDir(t)
 		info, logged, free := saveAt(t, d, 5), &bytes.Buffer{}, time.Now().Add(time.Minute)
 		d.SetLogger(slog.New(slog.NewTextHandler(logged, nil)))

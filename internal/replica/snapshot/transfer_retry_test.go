@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -13,7 +14,6 @@ import (
 
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/wire"
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftlog/memfs"
 )
 
@@ -44,7 +44,7 @@ func TestSnapshotTransferGivesUpOnlyWithoutProgress(t *testing.T) {
 		"stopped during a read":       {offering(&wire.SnapshotOffer{Size: 5}), time.Second, 1, time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
-			race.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				source, d := DirAt(memfs.New(), "source", 7), DirAt(memfs.New(), "snapshots", 7)
 				wanted := savedIn(t, source, engine.SnapshotInfo{Index: 9, Term: 3})
 				dial, attempts, began := tt.dial, 0, time.Now()
@@ -68,7 +68,7 @@ func TestSnapshotTransferGivesUpOnlyWithoutProgress(t *testing.T) {
 
 // The receiver reads the offer and then nothing, so the sender gives up unless no bytes follow.
 func TestSnapshotOfferBeginsWithinTheFile(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		d := DirAt(memfs.New(), "snapshots", 7)
 		size := savedIn(t, d, engine.SnapshotInfo{Index: 9, Term: 3}).Size
 		f, err := d.Open(d.Name(9, 3))

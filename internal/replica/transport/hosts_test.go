@@ -14,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/replica/wire"
-	"github.com/raft/raft/internal/testing/race"
 )
 
 func TestOnlyNeededHostsAreKept(t *testing.T) {
@@ -90,7 +89,7 @@ func TestConnectionIsReportedAndKeptAtAnyAddress(t *testing.T) {
 	}
 	for title, tt := range tests {
 		t.Run(title, func(t *testing.T) {
-			race.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				port := &pipeListener{conns: make(chan net.Conn), closed: t.Context().Done()}
 				var lost, dialed atomic.Int32
 				start := func(id uint64, address string, l net.Listener) *Transport {

@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/raft/raft/internal/testing/race"
 )
 
 // heldPort is a net.Listener that the test controls. Close ends Accept at once, as with a socket,
@@ -35,7 +33,7 @@ func (p *heldPort) Close() error {
 func TestListenerEndsAfterPortIsReleased(t *testing.T) {
 	for name, arrives := range map[string]bool{"no connection": false, "a connection arrives": true} {
 		t.Run(name, func(t *testing.T) {
-			race.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				accepted, remote := net.Pipe()
 				port := &heldPort{closing: make(chan struct{}), released: make(chan struct{})}

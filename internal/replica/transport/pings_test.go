@@ -5,11 +5,10 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
-
-	"github.com/raft/raft/internal/testing/race"
 )
 
 // The sender has written 1,000 bytes, and the test lets them arrive. After a minute, the receiver hangs up.
@@ -28,7 +27,7 @@ func TestOnlyAStuckConnectionIsEnded(t *testing.T) {
 		{"the last byte is missing", 1, 999, true, errStuck, 6 * time.Second},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			race.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				here, there := net.Pipe()
 				in, began := &arrivals{Conn: there}, time.Now()
 				go in.sendPings(t.Context(), in)

@@ -11,10 +11,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/testing/race"
 )
 
 const (
@@ -37,7 +37,7 @@ type Options struct {
 
 // Run fails t if the cluster breaks a rule.
 func Run(t *testing.T, o Options) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, o)
 		clients := c.startClients()
 		defer clients.stop()

@@ -1,5 +1,4 @@
-// Package race lets tests do less work under the race detector, where they run many times slower. It also
-// keeps the detector from crashing in virtual time.
+// Package race lets tests do less work under the race detector, where they run many times slower.
 package race
 
 import "testing"

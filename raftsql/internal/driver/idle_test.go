@@ -3,12 +3,12 @@ package driver
 import (
 	"database/sql"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftsql/internal/pages"
 )
@@ -67,7 +67,7 @@ func TestIdleMemoryIsLimited(t *testing.T) {
 		{name: "temporary table", large: "CREATE TEMP TABLE u AS " + largeQuery, stillTrue: "SELECT count(*) FROM u", pinned: true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			race.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				p := newMeasuredPool(t)
 				p.exec(tt.large)
 				require.Equal(t, tt.pinned, p.idleBytes() < mostIdleBytes)
@@ -87,7 +87,7 @@ func TestIdleMemoryIsLimited(t *testing.T) {
 }
 
 func TestRepeatedLargeQueryKeepsItsConnection(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := newMeasuredPool(t)
 		before := p.opened
 		for range 5 {

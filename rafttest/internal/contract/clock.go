@@ -9,8 +9,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/raft/raft/internal/testing/race"
 )
 
 // The two false clocks. A bubble of package synctest begins at the first one. The second one
@@ -123,7 +121,6 @@ func (t *Tester) recordAt(test *testing.T, now time.Time, s script) (recording, 
 	if !t.habits.startsInNew {
 		c = t.start()
 	}
-	defer race.GuardTimers()()
 	var r recording
 	var proof *finding
 	ended := make(chan bool, 1)

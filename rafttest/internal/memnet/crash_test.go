@@ -6,16 +6,16 @@ import (
 	"net"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/rafttest/internal/memnet"
 )
 
 func TestKilledProcessSeesOrdinaryErrors(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := connect(t)
 		p.one.Kill(true)
 		require.NoError(t, p.from.SetDeadline(time.Now().Add(time.Second)))
@@ -33,7 +33,7 @@ func TestKilledProcessSeesOrdinaryErrors(t *testing.T) {
 }
 
 func TestWriterNoticesAPowerFailureAfterTheReboot(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := connect(t)
 		p.two.Kill(true)
 		for range 3 {
@@ -58,7 +58,7 @@ func TestRefusalTakesARoundTrip(t *testing.T) {
 		{"an earlier deadline", false, time.Second, time.Second, context.DeadlineExceeded},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			race.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				n := memnet.Net{Shape: func(memnet.Flow) memnet.Delivery { return memnet.Delivery{Delay: time.Second} }}
 				p, start := n.Spawn(1), time.Now()
 				if tt.killed {

@@ -10,11 +10,11 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest/internal/memnet"
 )
@@ -56,7 +56,7 @@ func requireLikeLoopback(t *testing.T, calls func(wire) []string) {
 	t.Helper()
 	for _, delay := range []time.Duration{0, time.Millisecond} {
 		var got, want []string
-		race.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			n := memnet.Net{Shape: func(memnet.Flow) memnet.Delivery { return memnet.Delivery{Delay: delay} }}
 			client, server := n.Spawn(1), n.Spawn(2)
 			require.NoError(t, errors.Join(client.Listen("one:1"), server.Listen("two:1")))

@@ -7,11 +7,11 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/rafttest/internal/memnet"
 )
 
@@ -67,7 +67,7 @@ func TestFaultsOfAConnection(t *testing.T) {
 		{"a killed receiver", func(p *pair) { time.AfterFunc(time.Second, func() { p.two.Kill(true) }); p.to.Hold(time.Hour) }, "", net.ErrClosed, time.Second},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			race.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				p, start := connect(t), time.Now()
 				_, _ = p.from.Write([]byte("a"))
 				tt.fault(p)
@@ -84,7 +84,7 @@ func TestFaultsOfAConnection(t *testing.T) {
 }
 
 func TestWriteWaitsForTheReader(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p, data := connect(t), make([]byte, 1<<20)
 		require.NoError(t, p.from.SetWriteDeadline(time.Now().Add(time.Second)))
 		n, err := p.from.Write(data)
@@ -102,7 +102,7 @@ func TestWriteWaitsForTheReader(t *testing.T) {
 }
 
 func TestDial(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := connect(t)
 		_, err := p.one.Dial(t.Context(), "three")
 		require.ErrorContains(t, err, "refused")

@@ -5,11 +5,11 @@ import (
 	"os"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/rafttest/internal/memnet"
 )
 
@@ -48,7 +48,7 @@ func TestKernelEndsASilentConnection(t *testing.T) {
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			race.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				p, began := connect(t), time.Now()
 				if tt.before != nil {
 					tt.before(t, p)
@@ -73,7 +73,7 @@ func TestKernelEndsASilentConnection(t *testing.T) {
 }
 
 func TestSilenceAtAWrite(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p, writes := connect(t), 0
 		p.net.SilenceAt(func(memnet.Write) bool {
 			writes++

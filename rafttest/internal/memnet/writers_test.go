@@ -14,12 +14,10 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/raft/raft/internal/testing/race"
 )
 
 func TestConcurrentWritesDoNotMix(t *testing.T) {
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := connect(t)
 		p.to.Delay(time.Millisecond)
 		go func() {
@@ -48,7 +46,7 @@ func TestWaitingWritesEndTogether(t *testing.T) {
 		{"CloseWrite", func(p *pair) error { return p.from.CloseWrite() }, syscall.EPIPE},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			race.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				p := connect(t)
 				var writers sync.WaitGroup
 				for range 3 {
@@ -79,7 +77,7 @@ func TestOnlyASoleWriterWaits(t *testing.T) {
 		{"a choked shared connection", true, true, 1, syscall.ECONNRESET},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			race.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				p := connect(t)
 				p.net.SpareMutexes = true
 				write := func(size int) error {
@@ -106,7 +104,7 @@ func TestOnlyASoleWriterWaits(t *testing.T) {
 func TestManyTinyWritesAreCheap(t *testing.T) {
 	const writes = 250_000
 	began := time.Now()
-	race.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := connect(t)
 		for range writes {
 			_, _ = p.from.Write([]byte{1}) // the receiver shows the result
