@@ -7,12 +7,10 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/raft/raft/internal/testing/zones"
 )
 
 // The certificates of these tests have the address 127.0.0.1, and the name fe80::7%eth0.
-func TestTLSTakesAddressWithOrWithoutZone(t *testing.T) {
+func TestTLSIgnoresTheZoneOfAnAddress(t *testing.T) {
 	ca := newPKI(t)
 	l, err := tls.Listen("tcp", "127.0.0.1:0", ca.server(2))
 	require.NoError(t, err)
@@ -31,14 +29,6 @@ func TestTLSTakesAddressWithOrWithoutZone(t *testing.T) {
 		_, err = transport.secure(t.Context(), raw, &peer{id: 2, url: &url.URL{Host: "[" + host + "]"}}, host)
 		return err == nil
 	}
-	for host, attempts := range map[string][]bool{
-		"::ffff:127.0.0.1%eth0": {true, true},
-		"fe80::7%eth0":          {false, zones.InDNSNames(), zones.InDNSNames()},
-		"fe80::7%eth1":          {false, false},
-		"fe80::8%eth0":          {false, false},
-	} {
-		for i, want := range attempts {
-			require.Equal(t, want, connects(host), "%s, attempt %d", host, i+1)
-		}
-	}
+	require.True(t, connects("::ffff:127.0.0.1%eth0"))
+	require.False(t, connects("fe80::7%eth0"), "a DNS name is no address")
 }

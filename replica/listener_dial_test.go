@@ -22,7 +22,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/zones"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
@@ -67,7 +66,7 @@ func TestDialTakesAnyAddress(t *testing.T) {
 		{name: "TLS checks the address as a host name", members: names, certified: []string{"alpha", "beta", "gamma"}},
 		{name: "TLS refuses another name", members: names, certified: []string{"delta"}, unreachable: true},
 		{name: "TLS names an address without its zone", members: zoned, certified: []string{"fe80::1"}},
-		{name: "TLS names an address with its zone", members: zoned, certified: []string{"fe80::1%eth0"}, unreachable: !zones.InDNSNames()},
+		{name: "TLS refuses an address with its zone as a DNS name", members: zoned, certified: []string{"fe80::1%eth0"}, unreachable: true},
 		{name: "TLS refuses another zone or address", members: zoned, certified: []string{"fe80::1%eth1", "fe80::2"}, unreachable: true},
 		{name: "TLS without names", members: odd, certified: []string{"delta"}, skipNames: true},
 	} {

@@ -19,7 +19,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/ports"
-	"github.com/raft/raft/internal/testing/zones"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/certs"
 )
@@ -64,7 +63,7 @@ func TestMemberLogsThatItsCertificateLacksItsName(t *testing.T) {
 		"fixed, another name":            {tls: fixed(wrong), warns: true},
 		"fixed, another IP":              {tls: fixed(loaded("192.0.2.2")), address: "192.0.2.1:7000", warns: true},
 		"without the zone":               {tls: fixed(loaded("fe80::7")), address: "[fe80::7%eth0]:7000"},
-		"with the zone":                  {tls: fixed(load(zoned)), address: "[fe80::7%eth0]:7000", warns: !zones.InDNSNames()},
+		"with the zone":                  {tls: fixed(load(zoned)), address: "[fe80::7%eth0]:7000", warns: true},
 		"an address that only Dial uses": {tls: fixed(wrong), address: "mesh://b.test"},
 		"a proxy":                        {tls: wrong, proxied: true},
 		"a proxy, and no TLS":            {proxied: true},

@@ -12,12 +12,11 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 	"time"
-
-	"github.com/raft/raft/internal/certname"
 )
 
 // Authority is a certificate authority (CA) that signs certificates. Its key file has no passphrase, so do not
@@ -129,9 +128,12 @@ func ForHosts(name string, hosts []string) *x509.Certificate {
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
-	all := append([]string{"localhost", "127.0.0.1", "::1"}, hosts...)
+	all := []string{"localhost", "127.0.0.1", "::1"}
 	for _, host := range hosts {
-		all = append(all, certname.WithoutZone(host)) // Go 1.27 accepts no name with an IPv6 zone
+		if address, err := netip.ParseAddr(host); err == nil && address.Zone() != "" {
+			host = address.WithZone("").String() // a certificate cannot name a zone
+		}
+		all = append(all, host)
 	}
 	for i, host := range all {
 		switch ip := net.ParseIP(host); {

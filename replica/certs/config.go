@@ -107,7 +107,7 @@ func (s *Source) forClient(outer *tls.Config, minVersion uint16, check func(tls.
 			SessionTicketsDisabled: true,
 			VerifyConnection:       check,
 		}
-		// Read only if needed: with Go 1.26, net/http sets the field when it starts, and a member may run by then.
+		// Read only if needed: the program may set the field for its own server, while a member already runs.
 		if hello != nil && len(hello.SupportedProtos) > 0 {
 			cfg.NextProtos = protocolsOf(hello.Context(), outer)
 		}

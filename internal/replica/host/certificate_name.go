@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/raft/raft/internal/certname"
 )
 
 // warnOfCertificateName logs if the other members would refuse this host's certificate for its names. Otherwise only they
@@ -42,7 +40,7 @@ func (h *Host) warnOfCertificateName() {
 // that of package certs, whose GetConfigForClient is already called by authorities.
 func refusalOfName(c *tls.Config, host string) error {
 	defer func() { _ = recover() }() // a callback may need the values of a real handshake
-	if own := ownCertificate(c); c.ServerName != "" || own != nil && certname.Matches(own.chain[0], host) {
+	if own := ownCertificate(c); c.ServerName != "" || own != nil && own.chain[0].VerifyHostname(host) == nil {
 		return nil
 	}
 	serverName := strings.TrimSuffix(host, ".")
@@ -50,11 +48,11 @@ func refusalOfName(c *tls.Config, host string) error {
 		serverName = "" // as in crypto/tls
 	}
 	chains := servedChains(c, &tls.ClientHelloInfo{ServerName: serverName})
-	if len(chains) == 0 || slices.ContainsFunc(chains, func(chain []*x509.Certificate) bool { return certname.Matches(chain[0], host) }) {
+	if len(chains) == 0 || slices.ContainsFunc(chains, func(chain []*x509.Certificate) bool { return chain[0].VerifyHostname(host) == nil }) {
 		return nil
 	}
 	if !c.InsecureSkipVerify {
-		return chains[0][0].VerifyHostname(certname.WithoutZone(host))
+		return chains[0][0].VerifyHostname(host)
 	}
 	if c.VerifyConnection != nil && c.GetConfigForClient != nil { // that of package certs checks names, and others may not
 		err := c.VerifyConnection(tls.ConnectionState{ServerName: serverName, PeerCertificates: chains[0]})

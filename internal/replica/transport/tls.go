@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/raft/raft/internal/certname"
 	"github.com/raft/raft/internal/replica/engine"
 )
 
@@ -140,7 +139,7 @@ func renewedCertificate(c *tls.Config, hello *tls.ClientHelloInfo, host string) 
 	}
 	namesHost := func(chain tls.Certificate) bool {
 		leaf := leafOf(&chain)
-		return leaf != nil && certname.Matches(leaf, host)
+		return leaf != nil && leaf.VerifyHostname(host) == nil
 	}
 	renewed, err := c.GetCertificate(hello)
 	if err != nil || renewed == nil {
