@@ -38,7 +38,7 @@ func decodeBatch(body []byte) ([]api.BatchOp, error) {
 		return nil, err
 	}
 	var ops []api.BatchOp
-	end := int64(len(bytes.TrimRight(body, " \t\r\n"))) // since Go 1.27, More is true at the end of a cut body
+	end := int64(len(bytes.TrimRight(body, " \t\r\n"))) // More is true at the end of a cut body
 	// Decode the operations one by one, and stop at the limit, so that further ones take no memory.
 	for d.More() && d.InputOffset() < end {
 		if len(ops) == api.MaxBatchOps {

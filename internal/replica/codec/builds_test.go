@@ -122,7 +122,7 @@ func drawTexts(seed uint64, types []reflect.Type) (commands, others [][]byte) {
 
 func TestClassicAgreesWithJSON(t *testing.T) {
 	if jsonV2 {
-		t.Skip("package json has other rules in this build")
+		t.Skip("package json has other rules in this build: set GOEXPERIMENT=nojsonv2")
 	}
 	for _, seed := range tier.Seeds(tier.Size(150, 3000)) {
 		types := versions(seed)
@@ -219,8 +219,6 @@ func askOtherBuild(t *testing.T, questions map[uint64]letter) (answers map[uint6
 	setting := "GOEXPERIMENT=jsonv2"
 	if jsonV2 {
 		setting = "GOEXPERIMENT=nojsonv2"
-	} else if next := os.Getenv("NEXT_GO"); next != "" {
-		setting = "GOTOOLCHAIN=" + next
 	}
 	other := exec.CommandContext(t.Context(), "go", "test", "-tags=slow", "-count=1", "-run=^"+t.Name()+"$")
 	other.Env = append(os.Environ(), setting, lettersVariable+"="+path)
