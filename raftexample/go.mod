@@ -9,7 +9,7 @@ require (
 	github.com/prometheus/client_golang v1.25.0 // metrics
 	github.com/prometheus/client_model v0.6.3 // tests of the deployment files
 	github.com/prometheus/common v0.75.0 // tests of the deployment files
-	github.com/raft/raft v0.0.0-20270106072601-7a56ad1c32ec
+	github.com/raft/raft v0.0.0-20270108100749-56dbac4ea3e8
 	github.com/stretchr/testify v1.12.1 // tests: assertions
 	go.yaml.in/yaml/v3 v3.0.6 // tests of the deployment files
 	golang.org/x/sync v0.25.0 // groups of goroutines and semaphores
@@ -44,7 +44,6 @@ require (
 	github.com/prometheus/procfs v0.23.0 // indirect
 	github.com/rogpeppe/go-internal v1.16.0 // indirect
 	github.com/zeebo/xxh3 v1.2.1 // indirect
-	go.yaml.in/yaml/v2 v2.4.5 // indirect
 	golang.org/x/exp v0.0.0-20261211212107-2c960c75c82f // indirect
 	golang.org/x/sys v0.51.0 // indirect
 	golang.org/x/text v0.45.0 // indirect

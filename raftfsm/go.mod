@@ -5,14 +5,13 @@ go 1.27.0
 require (
 	github.com/hashicorp/go-hclog v1.6.3 // silences the log of hashicorp/raft
 	github.com/hashicorp/raft v1.8.0 // the interfaces that this module adapts
-	github.com/raft/raft v0.0.0-20270106072601-7a56ad1c32ec
+	github.com/raft/raft v0.0.0-20270108100749-56dbac4ea3e8
 	github.com/stretchr/testify v1.12.1 // tests: assertions
 	go.etcd.io/bbolt v1.5.1 // the example of an FSM on disk
 )
 
 require (
 	github.com/anishathalye/porcupine v1.3.1 // indirect
-	github.com/armon/go-metrics v0.4.1 // indirect
 	github.com/fatih/color v1.19.0 // indirect
 	github.com/hashicorp/go-immutable-radix v1.3.1 // indirect
 	github.com/hashicorp/go-metrics v0.7.0 // indirect

@@ -4,7 +4,7 @@ go 1.27.0
 
 require (
 	github.com/ncruces/go-sqlite3 v0.39.1 // SQLite without cgo
-	github.com/raft/raft v0.0.0-20270106072601-7a56ad1c32ec
+	github.com/raft/raft v0.0.0-20270108100749-56dbac4ea3e8
 	github.com/stretchr/testify v1.12.1 // tests: assertions
 	golang.org/x/sys v0.51.0 // protects the end of the stack of SQLite
 )
