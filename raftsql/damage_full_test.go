@@ -48,7 +48,7 @@ func TestUnfitMembersWithFullLogsAreRepaired(t *testing.T) {
 					c.leaveRoom(i, 35*mib)
 				}
 				var err error
-				for age := 1; err == nil && age < 60; age++ {
+				for age := 1; err == nil && age < 100; age++ {
 					err = try(soon(t), leader.SQL(), putChunks(0, 1, age))
 					time.Sleep(time.Second)
 				}

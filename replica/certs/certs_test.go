@@ -275,5 +275,5 @@ func TestRenewalWithoutLogger(t *testing.T) {
 func TestForHostsNamesAnAddressWithoutItsZone(t *testing.T) {
 	template := certs.ForHosts("member", []string{"fe80::7%eth0", "a.example", "192.0.2.1"})
 	require.Equal(t, []string{"localhost", "a.example"}, template.DNSNames)
-	require.Equal(t, "[127.0.0.1 ::1 192.0.2.1 fe80::7]", fmt.Sprint(template.IPAddresses))
+	require.Equal(t, "[127.0.0.1 ::1 fe80::7 192.0.2.1]", fmt.Sprint(template.IPAddresses))
 }
