@@ -25,12 +25,12 @@ func memoryOf(raw *sqlite3.Conn) memory {
 	return memory{buffer: privateField(raw, "wrp", "Memory", "Buf")}
 }
 
-// size leaves out the stack, which is mostly untouched. It assumes the worst if a later version of package sqlite3 has other fields.
+// size assumes the worst if a later version of package sqlite3 has other fields.
 func (m *memory) size() int {
 	if m.buffer.Kind() != reflect.Slice {
 		return maxMemory
 	}
-	return m.buffer.Len() - stackRegion
+	return m.buffer.Len()
 }
 
 // reviewMemory is called between transactions. It reports whether the conn must be closed.
