@@ -4,7 +4,7 @@ go 1.27.0
 
 require (
 	github.com/hashicorp/go-hclog v1.6.3 // silences the log of hashicorp/raft
-	github.com/hashicorp/raft v1.8.0 // the interfaces that this module adapts
+	github.com/hashicorp/raft v1.7.3 // the interfaces that this module adapts; 1.8 needs a go-metrics with which raft-boltdb does not build
 	github.com/raft/raft v0.0.0-20270108100749-56dbac4ea3e8
 	github.com/stretchr/testify v1.12.1 // tests: assertions
 	go.etcd.io/bbolt v1.5.1 // the example of an FSM on disk
@@ -12,9 +12,10 @@ require (
 
 require (
 	github.com/anishathalye/porcupine v1.3.1 // indirect
+	github.com/armon/go-metrics v0.4.1 // indirect
 	github.com/fatih/color v1.19.0 // indirect
 	github.com/hashicorp/go-immutable-radix v1.3.1 // indirect
-	github.com/hashicorp/go-metrics v0.7.0 // indirect
+	github.com/hashicorp/go-metrics v0.5.4 // indirect
 	github.com/hashicorp/go-msgpack/v2 v2.1.5 // indirect
 	github.com/hashicorp/golang-lru v1.0.2 // indirect
 	github.com/mattn/go-colorable v0.1.17 // indirect
