@@ -32,6 +32,7 @@ func (n *tlsNet) start(id uint64, host, certificate string) *member {
 	cfg := Config{
 		ID: id, DialContext: n.dial, AdvertiseURL: "https://" + host, AdmitPeer: func(uint64, string) bool { return true },
 		TLS: &tls.Config{Certificates: certs, RootCAs: n.pki.pool}, Snapshots: &fakeSink{},
+		BackoffMin: 2 * time.Second, BackoffMax: 5 * time.Second, // each refused attempt costs a handshake
 	}
 	server := &tls.Config{Certificates: certs, ClientCAs: n.pki.pool, ClientAuth: tls.RequireAndVerifyClientCert}
 	if n.setup != nil {
