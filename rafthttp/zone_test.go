@@ -30,5 +30,7 @@ func TestTLSIgnoresTheZoneOfAnAddress(t *testing.T) {
 		return err == nil
 	}
 	require.True(t, connects("::ffff:127.0.0.1%eth0"))
-	require.False(t, connects("fe80::7%eth0"), "a DNS name is no address")
+	for _, host := range []string{"fe80::7%eth0", "fe80::7%eth1", "fe80::8%eth0"} { // a DNS name is no address
+		require.False(t, connects(host), host)
+	}
 }
