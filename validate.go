@@ -3,7 +3,7 @@ package raft
 import (
 	"fmt"
 
-	"github.com/raft/raft/internal/confchange"
+	"github.com/raft/raft/internal/core/confchange"
 	"github.com/raft/raft/raftpb"
 )
 

@@ -3,8 +3,8 @@ package progress
 import (
 	"slices"
 
-	"github.com/raft/raft/internal/confchange"
-	"github.com/raft/raft/internal/quorum"
+	"github.com/raft/raft/internal/core/confchange"
+	"github.com/raft/raft/internal/core/quorum"
 )
 
 // Table is the leader's view of all members, by ascending id. Pointers into it are valid until the

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/raft/raft/internal/confchange"
+	"github.com/raft/raft/internal/core/confchange"
 	"github.com/raft/raft/progress"
 	"github.com/raft/raft/raftpb"
 )

@@ -9,14 +9,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/corehooks"
+	"github.com/raft/raft/internal/core/corehooks"
 	"github.com/raft/raft/raftpb"
 )
 
 // The tests in this file cover cluster membership changes (§6, thesis chapter 4). The scripts
 // join*.txt and joint*.txt show whole changes.
 
-// The script conf_change_refused.txt and the tests of internal/confchange cover more refused
+// The script conf_change_refused.txt and the tests of internal/core/confchange cover more refused
 // changes.
 func TestMembershipRefusedChanges(t *testing.T) {
 	for _, tt := range []struct {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raft/raft/internal/wholefile"
+	"github.com/raft/raft/internal/sys/wholefile"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/kvstore"

@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raft/raft/internal/cmdline"
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/cli/cmdline"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/httpapi"

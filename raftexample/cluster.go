@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"text/tabwriter"
 
-	"github.com/raft/raft/internal/printable"
+	"github.com/raft/raft/internal/sys/printable"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/raftnode"

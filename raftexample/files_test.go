@@ -9,10 +9,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/sys/textfile"
 	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/internal/testing/saved"
 	"github.com/raft/raft/internal/testing/tier"
-	"github.com/raft/raft/internal/textfile"
 	"github.com/raft/raft/raftexample/internal/must"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raft/raft/internal/cmdline"
+	"github.com/raft/raft/internal/cli/cmdline"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/member"
 )

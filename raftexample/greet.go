@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/raft/raft/internal/cmdline"
+	"github.com/raft/raft/internal/cli/cmdline"
 	"github.com/raft/raft/raftexample/member"
 	"github.com/raft/raft/replica/certs"
 )

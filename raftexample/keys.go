@@ -12,8 +12,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/raft/raft/internal/cmdline"
-	"github.com/raft/raft/internal/printable"
+	"github.com/raft/raft/internal/cli/cmdline"
+	"github.com/raft/raft/internal/sys/printable"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/httpapi"

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/raft/raft/internal/cmdline"
+	"github.com/raft/raft/internal/cli/cmdline"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/raftnode"
 )

@@ -39,8 +39,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/raft/raft/internal/logqueue"
-	"github.com/raft/raft/internal/printable"
+	"github.com/raft/raft/internal/sys/logqueue"
+	"github.com/raft/raft/internal/sys/printable"
 	"github.com/raft/raft/raftexample/member"
 	"github.com/raft/raft/raftexample/raftnode"
 	"github.com/raft/raft/raftexample/storage"

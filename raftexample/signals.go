@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/raft/raft/internal/logqueue"
+	"github.com/raft/raft/internal/sys/logqueue"
 	"github.com/raft/raft/raftexample/member"
 )
 

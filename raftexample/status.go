@@ -11,7 +11,7 @@ import (
 	"sync"
 	"text/tabwriter"
 
-	"github.com/raft/raft/internal/printable"
+	"github.com/raft/raft/internal/sys/printable"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/client"
 )

@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/checked"
+	"github.com/raft/raft/internal/sys/checked"
 	"github.com/raft/raft/internal/testing/garble"
 	"github.com/raft/raft/raftpb"
 )

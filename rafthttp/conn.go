@@ -10,7 +10,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/raft/raft/internal/checked"
+	"github.com/raft/raft/internal/sys/checked"
 )
 
 const (

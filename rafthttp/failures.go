@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/raft/raft/internal/oserr"
+	"github.com/raft/raft/internal/sys/oserr"
 )
 
 // handshakeError is a failure, other than a refusal, between opening a connection and its first frame.

@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/checked"
+	"github.com/raft/raft/internal/sys/checked"
 	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/raftpb"
 )

@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/raft/raft/internal/certname"
+	"github.com/raft/raft/internal/sys/certname"
 )
 
 // A CA may sign the certificates of many services, so its signature alone makes no member. The URL that a sender

@@ -11,7 +11,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/raft/raft/internal/certname"
+	"github.com/raft/raft/internal/sys/certname"
 )
 
 // Without client certificates, and without Config.Plaintext, a cluster must stay on one server. A remote address on

@@ -3,7 +3,7 @@ package rafthttp
 import (
 	"sync"
 
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftpb"
 )
 

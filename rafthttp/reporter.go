@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 // unreachableInterval is the shortest time between two reports that the same member is unreachable.

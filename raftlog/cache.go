@@ -3,7 +3,7 @@ package raftlog
 import (
 	"slices"
 
-	"github.com/raft/raft/internal/loghooks"
+	"github.com/raft/raft/internal/core/loghooks"
 	"github.com/raft/raft/raftpb"
 )
 

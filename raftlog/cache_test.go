@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/loghooks"
+	"github.com/raft/raft/internal/core/loghooks"
 )
 
 func TestCachedEntries(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/raft/raft/internal/printable"
+	"github.com/raft/raft/internal/sys/printable"
 	"github.com/raft/raft/raftpb"
 )
 

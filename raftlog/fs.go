@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+
+	"github.com/raft/raft/internal/sys/syncdir"
 )
 
 // FS is the file system that a Log uses. Tests and simulators can use their own. All names begin
@@ -116,7 +118,7 @@ func (osFS) Rename(from, to string) error { return os.Rename(from, to) }
 
 func (osFS) Remove(name string) error { return os.Remove(name) }
 
-func (osFS) SyncDir(dir string) error { return syncDir(dir) }
+func (osFS) SyncDir(dir string) error { return syncdir.Sync(dir) }
 
 func (s osFS) Lock(name string) (io.Closer, error) {
 	if s.readOnly {

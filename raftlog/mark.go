@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"github.com/raft/raft/internal/oserr"
+	"github.com/raft/raft/internal/sys/oserr"
 )
 
 // mark lets Open notice that the end of the log is lost: the frames alone cannot show that, because

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"github.com/raft/raft/internal/notify"
-	"github.com/raft/raft/internal/oserr"
+	"github.com/raft/raft/internal/sys/notify"
+	"github.com/raft/raft/internal/sys/oserr"
 )
 
 // Most systems let others delete, move or replace a file that is open. Writes and syncs of that file still succeed, but

@@ -8,7 +8,7 @@ import (
 	"log/slog"
 	"slices"
 
-	"github.com/raft/raft/internal/loghooks"
+	"github.com/raft/raft/internal/core/loghooks"
 )
 
 func init() {

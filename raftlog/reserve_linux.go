@@ -6,7 +6,7 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/raft/raft/internal/oserr"
+	"github.com/raft/raft/internal/sys/oserr"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 
-	"github.com/raft/raft/internal/loghooks"
+	"github.com/raft/raft/internal/core/loghooks"
 )
 
 // After loghooks.ShareEntries, a batch refers to the data of a large entry instead of copying them.

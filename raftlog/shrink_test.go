@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/loghooks"
+	"github.com/raft/raft/internal/core/loghooks"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftpb"

@@ -1,6 +1,6 @@
 package raftlog
 
-import "github.com/raft/raft/internal/loghooks"
+import "github.com/raft/raft/internal/core/loghooks"
 
 // fewSpares is the number of spare files that the log may always keep. It is more than one, because a
 // compaction may free several files at once, and the log soon needs them again.

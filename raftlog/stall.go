@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"slices"
 
-	"github.com/raft/raft/internal/oserr"
+	"github.com/raft/raft/internal/sys/oserr"
 )
 
 // A lack of room or of descriptors, or a file that another program has open or has deleted, does not stop the log.

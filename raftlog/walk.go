@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"sync"
 
-	"github.com/raft/raft/internal/fileread"
+	"github.com/raft/raft/internal/sys/fileread"
 )
 
 // walk reads the records of a file one after another. It can begin at any record.

@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftsql/internal/driver"
 	"github.com/raft/raft/raftsql/internal/engine"
 	"github.com/raft/raft/raftsql/internal/schema"

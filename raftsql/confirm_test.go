@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/workload"
+	"github.com/raft/raft/internal/replica/sim/workload"
 	"github.com/raft/raft/raftsql"
 	"github.com/raft/raft/raftsql/sqltest"
 	"github.com/raft/raft/replica"

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/private"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftsql/internal/command"
 )
 

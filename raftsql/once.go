@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftsql/internal/command"
 	"github.com/raft/raft/raftsql/internal/driver"
 	"github.com/raft/raft/raftsql/internal/schema"

@@ -6,6 +6,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/rafttest/internal/cluster"
 	"github.com/raft/raft/rafttest/internal/explore"
 	"github.com/raft/raft/rafttest/internal/marks"
@@ -190,7 +191,7 @@ type Cell = trace.Cell
 // A bug in your state machine usually breaks StateMachineSafety, Linearizability or NoPanic. The
 // rules of [Watch] and [Program] are in
 // https://github.com/raft/raft/blob/main/docs/core/contract.md.
-type Rule = cluster.Rule
+type Rule = simrule.Rule
 
 // Many means "unlimited" in a field of [Budget]: that kind of event may happen any number of times.
 const Many = explore.Many

@@ -83,7 +83,7 @@ func TestConstantsQuoteTheirComments(t *testing.T) {
 		}
 		return found
 	}
-	assert.Equal(t, comments("internal/cluster/rules.go"), comments("rules.go"))
+	assert.Equal(t, comments("../internal/testing/simrule/simrule.go"), comments("rules.go"))
 	assert.Subset(t, comments("internal/cluster/action.go"), comments("actions.go"))
 }
 

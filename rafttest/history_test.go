@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/raft/raft/internal/testing/testmachine"
+	"github.com/raft/raft/internal/replica/sim/testmachine"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/rafttest/internal/simtest"

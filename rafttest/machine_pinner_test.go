@@ -7,8 +7,8 @@ import (
 	"io"
 	"testing"
 
+	"github.com/raft/raft/internal/replica/sim/testmachine"
 	"github.com/raft/raft/internal/testing/race"
-	"github.com/raft/raft/internal/testing/testmachine"
 	"github.com/raft/raft/rafttest"
 )
 

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/disk"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/rafttest/internal/memnet"
 	"github.com/raft/raft/replica"

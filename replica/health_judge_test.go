@@ -21,8 +21,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/sim/workload"
 	"github.com/raft/raft/internal/testing/tier"
-	"github.com/raft/raft/internal/testing/workload"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"

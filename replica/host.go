@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raft/raft/internal/metrics"
 	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/sys/metrics"
 )
 
 // Host runs members of many groups in one process. Each group has its own state machine, members

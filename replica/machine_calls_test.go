@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/calltable"
+	"github.com/raft/raft/internal/replica/sim/calltable"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"

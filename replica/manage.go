@@ -5,8 +5,8 @@ import (
 	"io"
 	"slices"
 
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 // AnyMember is the non-generic part of [Member]: the methods for monitoring and administration, which do not depend

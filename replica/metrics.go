@@ -4,8 +4,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raft/raft/internal/metrics"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/sys/metrics"
 )
 
 // Metrics are numbers for monitoring. The counters begin at 0 when the member is started. The

@@ -20,8 +20,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/sim/testmachine"
 	"github.com/raft/raft/internal/testing/ports"
-	"github.com/raft/raft/internal/testing/testmachine"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/rafttest"

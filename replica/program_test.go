@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/corehooks"
+	"github.com/raft/raft/internal/core/corehooks"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftpb"

@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/raft/raft/internal/metrics"
+	"github.com/raft/raft/internal/sys/metrics"
 )
 
 // WritePrometheus writes the metrics in the Prometheus text format. Each series has the label member, and the label

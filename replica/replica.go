@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/internal/replica/private"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 // Member is a member of a cluster, or of a group of a Host. M is the type of its state machine, C

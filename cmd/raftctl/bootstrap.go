@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"github.com/raft/raft/internal/cli"
-	"github.com/raft/raft/internal/remote"
+	"github.com/raft/raft/internal/cli/remote"
 	"github.com/raft/raft/replica/admin"
 )
 

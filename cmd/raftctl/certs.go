@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/cli"
-	"github.com/raft/raft/internal/cmdline"
+	"github.com/raft/raft/internal/cli/cmdline"
 	"github.com/raft/raft/replica/certs"
 )
 

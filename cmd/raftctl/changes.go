@@ -13,8 +13,8 @@ import (
 	"strings"
 
 	"github.com/raft/raft/internal/cli"
-	"github.com/raft/raft/internal/cmdline"
-	"github.com/raft/raft/internal/remote"
+	"github.com/raft/raft/internal/cli/cmdline"
+	"github.com/raft/raft/internal/cli/remote"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/replica/admin"
 )

@@ -20,8 +20,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/cli"
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/snapshot"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"

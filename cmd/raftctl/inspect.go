@@ -12,9 +12,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raft/raft/internal/phrase"
+	"github.com/raft/raft/internal/replica/phrase"
 	"github.com/raft/raft/internal/replica/private"
-	"github.com/raft/raft/internal/textfile"
+	"github.com/raft/raft/internal/sys/textfile"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"

@@ -11,8 +11,8 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/sys/oserr"
 	"github.com/raft/raft/raftlog"
 )
 

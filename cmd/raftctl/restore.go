@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/cli"
-	"github.com/raft/raft/internal/remote"
+	"github.com/raft/raft/internal/cli/remote"
 	"github.com/raft/raft/internal/replica/snapshot"
 )
 

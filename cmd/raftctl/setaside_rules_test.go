@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/cli"
-	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/phrase"
 	"github.com/raft/raft/replica/admin"
 )
 

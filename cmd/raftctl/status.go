@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/cli"
-	"github.com/raft/raft/internal/cmdline"
-	"github.com/raft/raft/internal/notify"
-	"github.com/raft/raft/internal/remote"
+	"github.com/raft/raft/internal/cli/cmdline"
+	"github.com/raft/raft/internal/cli/remote"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/replica/admin"
 )
 

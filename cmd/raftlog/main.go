@@ -14,7 +14,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/raft/raft/internal/printable"
+	"github.com/raft/raft/internal/sys/printable"
 	"github.com/raft/raft/raftlog"
 )
 

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raft/raft/internal/advice"
-	"github.com/raft/raft/internal/cmdline"
-	"github.com/raft/raft/internal/printable"
+	"github.com/raft/raft/internal/cli/advice"
+	"github.com/raft/raft/internal/cli/cmdline"
+	"github.com/raft/raft/internal/sys/printable"
 	"github.com/raft/raft/rafttest"
 )
 

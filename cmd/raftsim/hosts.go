@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/raft/raft/internal/replicasim"
-	"github.com/raft/raft/internal/testing/simhost"
+	"github.com/raft/raft/internal/replica/sim/replicasim"
+	"github.com/raft/raft/internal/replica/sim/simhost"
 	"github.com/raft/raft/raftlog/memfs"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/raft/raft/internal/advice"
+	"github.com/raft/raft/internal/cli/advice"
 	"github.com/raft/raft/internal/testing/mutants"
 )
 

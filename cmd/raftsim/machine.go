@@ -5,7 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/raft/raft/internal/testing/testmachine"
+	"github.com/raft/raft/internal/replica/sim/testmachine"
 	"github.com/raft/raft/rafttest"
 )
 

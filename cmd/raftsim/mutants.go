@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raft/raft/internal/cmdline"
-	"github.com/raft/raft/internal/printable"
+	"github.com/raft/raft/internal/cli/cmdline"
+	"github.com/raft/raft/internal/sys/printable"
 	"github.com/raft/raft/internal/testing/mutants"
 )
 

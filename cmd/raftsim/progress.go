@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raft/raft/internal/cmdline"
+	"github.com/raft/raft/internal/cli/cmdline"
 )
 
 // plainInterval is the time between two lines of progress if the output is not a terminal.

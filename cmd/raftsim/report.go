@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raft/raft/internal/advice"
-	"github.com/raft/raft/internal/printable"
+	"github.com/raft/raft/internal/cli/advice"
+	"github.com/raft/raft/internal/sys/printable"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/rafttest/trace"
 )

@@ -9,8 +9,8 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/raft/raft/internal/cmdline"
-	"github.com/raft/raft/internal/printable"
+	"github.com/raft/raft/internal/cli/cmdline"
+	"github.com/raft/raft/internal/sys/printable"
 	"github.com/raft/raft/rafttest"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/raft/raft/internal/textfile"
+	"github.com/raft/raft/internal/sys/textfile"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/rafttest/record"
 	"github.com/raft/raft/rafttest/trace"

@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/raft/raft/internal/printable"
+	"github.com/raft/raft/internal/sys/printable"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/rafttest/trace"
 )

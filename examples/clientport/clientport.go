@@ -20,7 +20,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/raft/raft/internal/access"
+	"github.com/raft/raft/internal/sys/access"
 	"github.com/raft/raft/replica"
 )
 

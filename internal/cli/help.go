@@ -6,7 +6,7 @@ import (
 	"runtime/debug"
 	"strings"
 
-	"github.com/raft/raft/internal/printable"
+	"github.com/raft/raft/internal/sys/printable"
 )
 
 // help prints the help for a command, or for all if it is nil.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raft/raft/internal/cmdline"
+	"github.com/raft/raft/internal/cli/cmdline"
 )
 
 // Program runs a command line. S is the state that its commands share.

@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raft/raft/internal/cmdline"
-	"github.com/raft/raft/internal/notify"
-	"github.com/raft/raft/internal/printable"
+	"github.com/raft/raft/internal/cli/cmdline"
+	"github.com/raft/raft/internal/sys/notify"
+	"github.com/raft/raft/internal/sys/printable"
 )
 
 // Progress counts the bytes that are written to it, and reports them on the standard error: in place on a

@@ -20,12 +20,12 @@ const module = "github.com/raft/raft"
 
 // layers lists the packages from the top down, by their paths in the module.
 var layers = []string{
-	"replica", "internal/replicasim", "internal/replica/host", "internal/replica/transport", "internal/replica/snapshot",
-	"internal/replica/engine", "internal/replica/admission", "internal/replica/belonging", "internal/replica/comparison", "internal/replica/health", "internal/replica/restore", "internal/replica/wire", "internal/replica/codec", "internal/replica/disk", "internal/replica/private",
+	"replica", "internal/replica/sim/replicasim", "internal/replica/host", "internal/replica/transport", "internal/replica/snapshot",
+	"internal/replica/engine", "internal/replica/admission", "internal/replica/belonging", "internal/replica/comparison", "internal/replica/health", "internal/replica/restore", "internal/replica/wire", "internal/replica/codec", "internal/replica/disk", "internal/replica/private", "internal/replica/phrase",
 }
 
 // foundations are the other packages that all layers may import, beside the standard library and protobuf.
-var foundations = []string{"", "progress", "raftlog", "raftpb", "internal/certchain", "internal/certname", "internal/checked", "internal/corehooks", "internal/confchange", "internal/fileread", "internal/loghooks", "internal/logqueue", "internal/metrics", "internal/notify", "internal/oserr", "internal/phrase", "internal/prefetch", "internal/reuse"}
+var foundations = []string{"", "progress", "raftlog", "raftpb", "internal/sys/certchain", "internal/sys/certname", "internal/sys/checked", "internal/core/corehooks", "internal/core/confchange", "internal/sys/fileread", "internal/core/loghooks", "internal/sys/logqueue", "internal/sys/metrics", "internal/sys/notify", "internal/sys/oserr", "internal/replica/phrase", "internal/sys/prefetch", "internal/sys/reuse"}
 
 // parse returns the files of a package, without its tests.
 func parse(t *testing.T, path string) (*token.FileSet, []*ast.File) {

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 // attack is a fault that the program causes. If run returns errSkipped, the attack was not

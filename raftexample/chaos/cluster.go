@@ -19,7 +19,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftexample/api"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 // checkLimit limits the time for checking the history of one key.

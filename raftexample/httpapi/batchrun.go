@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raft/raft/internal/textfile"
+	"github.com/raft/raft/internal/sys/textfile"
 	"github.com/raft/raft/raftexample/api"
 )
 

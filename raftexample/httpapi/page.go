@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/raft/raft/internal/advice"
-	"github.com/raft/raft/internal/webpage"
+	"github.com/raft/raft/internal/cli/advice"
+	"github.com/raft/raft/internal/cli/webpage"
 	"github.com/raft/raft/raftexample/api"
 )
 

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"unicode"
 
-	"github.com/raft/raft/internal/access"
-	"github.com/raft/raft/internal/textfile"
+	"github.com/raft/raft/internal/sys/access"
+	"github.com/raft/raft/internal/sys/textfile"
 	"github.com/raft/raft/raftexample/api"
 )
 

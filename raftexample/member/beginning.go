@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/raftnode"

@@ -11,8 +11,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/raft/raft/internal/fileread"
-	"github.com/raft/raft/internal/wholefile"
+	"github.com/raft/raft/internal/sys/fileread"
+	"github.com/raft/raft/internal/sys/wholefile"
 	"github.com/raft/raft/raftexample/raftnode"
 	"github.com/raft/raft/raftexample/storage"
 )

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/kvstore"

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/raft/raft/internal/checked"
+	"github.com/raft/raft/internal/sys/checked"
 )
 
 // sumHeader holds the checksum of a request to a peer, or of its answer. Without TLS, one flipped bit could

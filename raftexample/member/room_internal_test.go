@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 func TestDiskFullIsNoticed(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/checked"
+	"github.com/raft/raft/internal/sys/checked"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/internal/must"

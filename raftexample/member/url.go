@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/raftnode"
 )

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftexample/kvstore"
 	"github.com/raft/raft/raftpb"
 )

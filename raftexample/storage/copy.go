@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/raft/raft/internal/fileread"
+	"github.com/raft/raft/internal/sys/fileread"
 )
 
 // Copy copies the store in dir to another directory, which Open can use. It changes nothing in dir,

@@ -21,7 +21,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftsql"
 	"github.com/raft/raft/raftsql/internal/driver"
 	"github.com/raft/raft/raftsql/internal/engine"

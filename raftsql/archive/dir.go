@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raft/raft/internal/oserr"
+	"github.com/raft/raft/internal/sys/oserr"
 	"github.com/raft/raft/raftlog"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftsql/internal/engine"
 	"github.com/raft/raft/raftsql/internal/history"
 	"github.com/raft/raft/raftsql/internal/pages"

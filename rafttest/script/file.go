@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/raft/raft/internal/textfile"
+	"github.com/raft/raft/internal/sys/textfile"
 )
 
 var firstLineEnd = regexp.MustCompile(`\r{0,2}\n|\r`)

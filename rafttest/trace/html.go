@@ -8,7 +8,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/raft/raft/internal/printable"
+	"github.com/raft/raft/internal/sys/printable"
 )
 
 //go:embed page

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/raft/raft/internal/printable"
+	"github.com/raft/raft/internal/sys/printable"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raft/raft/internal/printable"
-	"github.com/raft/raft/internal/textfile"
+	"github.com/raft/raft/internal/sys/printable"
+	"github.com/raft/raft/internal/sys/textfile"
 )
 
 // Trace is the event history of one simulated or recorded run. Events are in the order in which they

@@ -15,8 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/snapshot"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"

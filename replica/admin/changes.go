@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raft/raft/internal/phrase"
+	"github.com/raft/raft/internal/replica/phrase"
 	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/replica"
 )

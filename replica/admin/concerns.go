@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raft/raft/internal/advice"
-	"github.com/raft/raft/internal/phrase"
+	"github.com/raft/raft/internal/cli/advice"
 	"github.com/raft/raft/internal/replica/health"
+	"github.com/raft/raft/internal/replica/phrase"
 )
 
 // concerns collects what is wrong with members, so that each cause and each remedy is said once.

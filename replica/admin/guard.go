@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 
-	"github.com/raft/raft/internal/access"
+	"github.com/raft/raft/internal/sys/access"
 )
 
 // right is what a route needs.

@@ -16,10 +16,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raft/raft/internal/access"
-	"github.com/raft/raft/internal/logqueue"
-	"github.com/raft/raft/internal/phrase"
-	"github.com/raft/raft/internal/webpage"
+	"github.com/raft/raft/internal/cli/webpage"
+	"github.com/raft/raft/internal/replica/phrase"
+	"github.com/raft/raft/internal/sys/access"
+	"github.com/raft/raft/internal/sys/logqueue"
 	"github.com/raft/raft/replica"
 )
 

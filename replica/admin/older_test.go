@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/advice"
-	"github.com/raft/raft/internal/phrase"
+	"github.com/raft/raft/internal/cli/advice"
+	"github.com/raft/raft/internal/replica/phrase"
 	"github.com/raft/raft/replica"
 )
 

@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/raft/raft/internal/notify"
-	"github.com/raft/raft/internal/phrase"
+	"github.com/raft/raft/internal/replica/phrase"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/replica"
 )
 

@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raft/raft/internal/advice"
-	"github.com/raft/raft/internal/notify"
-	"github.com/raft/raft/internal/phrase"
+	"github.com/raft/raft/internal/cli/advice"
 	"github.com/raft/raft/internal/replica/health"
+	"github.com/raft/raft/internal/replica/phrase"
 	"github.com/raft/raft/internal/replica/private"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/replica"
 )
 

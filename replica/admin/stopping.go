@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raft/raft/internal/access"
-	"github.com/raft/raft/internal/notify"
-	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/phrase"
+	"github.com/raft/raft/internal/sys/access"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/replica"
 )
 

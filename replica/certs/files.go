@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/raft/raft/internal/wholefile"
+	"github.com/raft/raft/internal/sys/wholefile"
 )
 
 // Root may renew the files that a member of another user loads. So a file keeps the owner and the group of the one

@@ -4,7 +4,7 @@ import (
 	"crypto/x509"
 	"net"
 
-	"github.com/raft/raft/internal/certname"
+	"github.com/raft/raft/internal/sys/certname"
 )
 
 // IsMember reports whether a certificate that TLS has verified belongs to a member, and not to another service of the

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/raft/raft/internal/textfile"
+	"github.com/raft/raft/internal/sys/textfile"
 )
 
 // LoadPair reads a certificate chain and its key.

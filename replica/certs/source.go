@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raft/raft/internal/certchain"
-	"github.com/raft/raft/internal/logqueue"
+	"github.com/raft/raft/internal/sys/certchain"
+	"github.com/raft/raft/internal/sys/logqueue"
 )
 
 // Files holds the paths of the PEM files for a TLS configuration.

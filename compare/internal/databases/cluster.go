@@ -10,7 +10,7 @@ import (
 
 	"github.com/raft/raft/compare/internal/child"
 	"github.com/raft/raft/compare/internal/proxy"
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/internal/testing/ports"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/raft/raft/compare/internal/load"
 	"github.com/raft/raft/compare/internal/measure"
 	"github.com/raft/raft/compare/internal/proxy"
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 // patience limits the time of one measurement at the full scale.

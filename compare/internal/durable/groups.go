@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/compare/internal/measure"
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 // The names of figures.

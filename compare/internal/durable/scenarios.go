@@ -8,7 +8,7 @@ import (
 	"github.com/raft/raft/compare/internal/child"
 	"github.com/raft/raft/compare/internal/measure"
 	"github.com/raft/raft/compare/internal/proxy"
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 // The names of figures.

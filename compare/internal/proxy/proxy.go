@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/compare/internal/load"
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 // window limits the bytes that are under way in one direction of a connection, as the send buffer

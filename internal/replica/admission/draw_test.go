@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raft/raft/internal/testing/workload"
+	"github.com/raft/raft/internal/replica/sim/workload"
 )
 
 // Package compat runs this test in the last release too. So this file and harness_test.go must compile there, without the other files.

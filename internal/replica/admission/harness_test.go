@@ -17,7 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/workload"
+	"github.com/raft/raft/internal/replica/sim/workload"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )

@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/raft/raft/internal/replica/sim/workload"
 	"github.com/raft/raft/internal/testing/tier"
-	"github.com/raft/raft/internal/testing/workload"
 )
 
 // The machines of these tests manage `capacity` commands a second.

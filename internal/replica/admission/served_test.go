@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/raft/raft/internal/replica/sim/workload"
 	"github.com/raft/raft/internal/testing/tier"
-	"github.com/raft/raft/internal/testing/workload"
 )
 
 var allHosts = []uint64{1, 2, 3}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/raft/raft/internal/testing/workload"
+	"github.com/raft/raft/internal/replica/sim/workload"
 )
 
 // The read functions take three seconds in each second, so they must overlap, although commands arrive between them.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/raft/raft/internal/replica/sim/workload"
 	"github.com/raft/raft/internal/testing/tier"
-	"github.com/raft/raft/internal/testing/workload"
 )
 
 // These are the programs of the row "hurry" in docs/develop/settled-cases.md.

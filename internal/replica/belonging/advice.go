@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raft/raft/internal/phrase"
+	"github.com/raft/raft/internal/replica/phrase"
 )
 
 // This file has the texts for operators. It decides nothing.

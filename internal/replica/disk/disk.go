@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"sync"
 
-	"github.com/raft/raft/internal/fileread"
+	"github.com/raft/raft/internal/sys/fileread"
 	"github.com/raft/raft/raftlog"
 )
 

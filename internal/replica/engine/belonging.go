@@ -8,10 +8,10 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/corehooks"
+	"github.com/raft/raft/internal/core/corehooks"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
-	"github.com/raft/raft/internal/reuse"
+	"github.com/raft/raft/internal/sys/reuse"
 	"github.com/raft/raft/raftlog"
 )
 

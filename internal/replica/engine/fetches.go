@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/loghooks"
+	"github.com/raft/raft/internal/core/loghooks"
 	"github.com/raft/raft/raftlog"
 )
 

@@ -3,7 +3,7 @@ package engine
 import (
 	"strings"
 
-	"github.com/raft/raft/internal/phrase"
+	"github.com/raft/raft/internal/replica/phrase"
 	"github.com/raft/raft/internal/replica/private"
 )
 

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/corehooks"
+	"github.com/raft/raft/internal/core/corehooks"
 	"github.com/raft/raft/internal/replica/comparison"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"

@@ -2,7 +2,7 @@ package engine
 
 import (
 	"github.com/raft/raft/internal/replica/wire"
-	"github.com/raft/raft/internal/reuse"
+	"github.com/raft/raft/internal/sys/reuse"
 )
 
 // Input is what has happened since the last step.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftpb"
 )
 

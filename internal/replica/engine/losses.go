@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/phrase"
+	"github.com/raft/raft/internal/replica/phrase"
 )
 
 // A member that finds its data wrong halts at once: it takes no frames and no ticks, and its calls wait. It ends

@@ -3,7 +3,7 @@ package engine
 import (
 	"slices"
 
-	"github.com/raft/raft/internal/corehooks"
+	"github.com/raft/raft/internal/core/corehooks"
 	"github.com/raft/raft/raftpb"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
-	"github.com/raft/raft/internal/reuse"
+	"github.com/raft/raft/internal/sys/reuse"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftpb"
 )

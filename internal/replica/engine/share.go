@@ -1,6 +1,6 @@
 package engine
 
-import "github.com/raft/raft/internal/corehooks"
+import "github.com/raft/raft/internal/core/corehooks"
 
 // share is the part of a group in the budget (budget.go).
 type share struct {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raft/raft/internal/corehooks"
+	"github.com/raft/raft/internal/core/corehooks"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/wire"

@@ -9,10 +9,10 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/replica/snapshot"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 // Snapshot implements replica.Member.Snapshot.

@@ -10,9 +10,9 @@ import (
 	"net"
 	"slices"
 
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 // This file says which members need a request before they begin a cluster, and takes that request. Package belonging

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raft/raft/internal/certchain"
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/transport"
+	"github.com/raft/raft/internal/sys/certchain"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 const (

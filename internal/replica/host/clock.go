@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 // A host counts ticks from its start. Before each step, a worker compares that count with the ticks

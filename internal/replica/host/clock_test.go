@@ -11,11 +11,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/transport"
 	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
 )

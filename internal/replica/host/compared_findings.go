@@ -10,10 +10,10 @@ import (
 	"math"
 	"sync/atomic"
 
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/comparison"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 // markFindings is a file with what comparisons have found about the members of a group. It exists once one of them has

@@ -5,10 +5,10 @@ import (
 	"net"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/transport"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 // This file sets up the transport of a host, and tells it which other hosts matter.

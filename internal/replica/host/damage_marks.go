@@ -7,10 +7,10 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/private"
+	"github.com/raft/raft/internal/sys/oserr"
 )
 
 // marks are the files that remember the damage of a group's state. Their names say all that matters, so they need no room.

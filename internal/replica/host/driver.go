@@ -3,8 +3,8 @@ package host
 import (
 	"time"
 
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 // driver is the Driver of a Host. It gives slow work to goroutines.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 // gate keeps apart the calls of a machine that must not overlap. The table is in docs/program/state-machine.md, and package

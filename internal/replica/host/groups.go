@@ -10,11 +10,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/replica/snapshot"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftlog"
 )
 

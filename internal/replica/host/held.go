@@ -11,9 +11,9 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/phrase"
 	"github.com/raft/raft/raftlog"
 )
 

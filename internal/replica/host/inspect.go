@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/phrase"
 	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/raftlog"

@@ -7,12 +7,12 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
-	"github.com/raft/raft/internal/loghooks"
-	"github.com/raft/raft/internal/notify"
-	"github.com/raft/raft/internal/oserr"
+	"github.com/raft/raft/internal/core/loghooks"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/sys/notify"
+	"github.com/raft/raft/internal/sys/oserr"
 	"github.com/raft/raft/raftlog"
 )
 

@@ -8,9 +8,9 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftpb"
 )
 

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 // This file asks a new member about itself, for Add and Replace: for its id if that is 0, and for its role.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 // forcedTicks is how long a forced change waits for a majority, which it may have destroyed.

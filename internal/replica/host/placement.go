@@ -9,10 +9,10 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftlog"
 )
 

@@ -11,11 +11,11 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/sys/oserr"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftpb"
 )

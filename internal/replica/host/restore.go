@@ -11,12 +11,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/replica/restore"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/sys/oserr"
 )
 
 // Restore implements replica.Member.Restore.

@@ -7,9 +7,9 @@ import (
 	"io"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/private"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 // damage is a period in which a runner keeps all calls away from its machine.

@@ -4,9 +4,9 @@ import (
 	"errors"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/restore"
+	"github.com/raft/raft/internal/sys/oserr"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftpb"
 )

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/phrase"
 	"github.com/raft/raft/internal/replica/private"
 )
 

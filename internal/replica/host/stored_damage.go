@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"github.com/raft/raft/internal/fileread"
-	"github.com/raft/raft/internal/loghooks"
+	"github.com/raft/raft/internal/core/loghooks"
 	"github.com/raft/raft/internal/replica/disk"
+	"github.com/raft/raft/internal/sys/fileread"
 	"github.com/raft/raft/raftlog"
 )
 

@@ -8,11 +8,11 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/raft/raft/internal/fileread"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/restore"
 	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/sys/fileread"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftpb"
 )

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raft/raft/internal/loghooks"
+	"github.com/raft/raft/internal/core/loghooks"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/wire"
 )

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raft/raft/internal/fileread"
+	"github.com/raft/raft/internal/sys/fileread"
 	"github.com/raft/raft/raftlog"
 )
 

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 // Pacer limits the bytes per second of all writers that share it. A nil pacer has no limit.

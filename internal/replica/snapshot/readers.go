@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raft/raft/internal/fileread"
-	"github.com/raft/raft/internal/oserr"
+	"github.com/raft/raft/internal/sys/fileread"
+	"github.com/raft/raft/internal/sys/oserr"
 )
 
 // Windows neither deletes nor replaces a file that is open. So a Dir knows its readers. It deletes a

@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/checked"
-	"github.com/raft/raft/internal/notify"
-	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/sys/checked"
+	"github.com/raft/raft/internal/sys/notify"
+	"github.com/raft/raft/internal/sys/oserr"
 	"github.com/raft/raft/raftlog"
 )
 

@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/fileread"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/sys/fileread"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
 )

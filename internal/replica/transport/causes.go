@@ -8,10 +8,10 @@ import (
 	"net"
 	"strings"
 
-	"github.com/raft/raft/internal/checked"
-	"github.com/raft/raft/internal/oserr"
-	"github.com/raft/raft/internal/phrase"
+	"github.com/raft/raft/internal/replica/phrase"
 	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/sys/checked"
+	"github.com/raft/raft/internal/sys/oserr"
 )
 
 // cause says why a connection to an address has failed, and what to do.

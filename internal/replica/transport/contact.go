@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/phrase"
 	"github.com/raft/raft/internal/replica/wire"
 )
 

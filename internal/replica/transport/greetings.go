@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/phrase"
 	"github.com/raft/raft/internal/replica/wire"
 )
 

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 // A Transport keeps for another host only what it needs. An address costs a little memory. Goroutines and

@@ -13,10 +13,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raft/raft/internal/checked"
-	"github.com/raft/raft/internal/notify"
-	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/sys/checked"
+	"github.com/raft/raft/internal/sys/notify"
+	"github.com/raft/raft/internal/sys/oserr"
 )
 
 // receiveBuffer is the size of a connection's read buffer in bytes.

@@ -6,7 +6,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/raft/raft/internal/checked"
+	"github.com/raft/raft/internal/sys/checked"
 )
 
 // records lies between TLS and a bare TCP connection for frames. After the greeting, Write only collects the records of

@@ -14,9 +14,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 // Config says how a host connects to others.

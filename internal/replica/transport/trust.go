@@ -7,8 +7,8 @@ import (
 	"net"
 	"slices"
 
-	"github.com/raft/raft/internal/certname"
 	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/sys/certname"
 )
 
 // A CA may sign the certificates of many services, so TLS alone makes no member. This file decides whether the certificate

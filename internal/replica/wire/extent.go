@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/raft/raft/internal/phrase"
+	"github.com/raft/raft/internal/replica/phrase"
 )
 
 // A directory can go back in time, as with a restored image of a virtual machine. Its member has then forgotten

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/raft/raft/internal/testing/workload"
+	"github.com/raft/raft/internal/replica/sim/workload"
 )
 
 // harm is what faults have done to the callers of a kind of workloads.

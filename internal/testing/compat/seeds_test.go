@@ -33,11 +33,11 @@ var judges = []judge{
 
 // judgeFiles replace those of the last release, so that a seed draws the same there. They must compile with its other tests.
 var judgeFiles = map[string][]string{
-	"internal/testing/tier":     {"tier.go"},
-	"internal/testing/workload": {"*.go"},
-	admission:                   {"draw_test.go", "harness_test.go", "judge_test.go"},
-	"raftsql":                   {"judge_load_test.go", "site_test.go"},
-	"replica":                   {"health_judge_test.go"},
+	"internal/testing/tier":         {"tier.go"},
+	"internal/replica/sim/workload": {"*.go"},
+	admission:                       {"draw_test.go", "harness_test.go", "judge_test.go"},
+	"raftsql":                       {"judge_load_test.go", "site_test.go"},
+	"replica":                       {"health_judge_test.go"},
 }
 
 // Near the capacity, one version's scores for one workload can range from 40 to 100. So a mean needs many runs.

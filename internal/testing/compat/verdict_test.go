@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/raft/raft/internal/testing/workload"
+	"github.com/raft/raft/internal/replica/sim/workload"
 )
 
 // class names a class of callers in the test of one seed, or in that of a whole kind of workloads.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/workload"
+	"github.com/raft/raft/internal/replica/sim/workload"
 )
 
 // A seed does not repeat the order of goroutines. So a loss counts only if it shows in so many runs of both versions.
@@ -21,13 +21,13 @@ const seedsPerHarm = "RAFTTEST_SEEDS=120"
 // reporters holds the files that make up each TestReport.
 var reporters = map[string][]string{
 	"replica": {"internal/replica/admission/draw_test.go", "internal/replica/admission/harness_test.go"},
-	"pauses":  {"internal/testing/pauses/report_test.go", "internal/testing/pauses/harness_test.go"},
+	"pauses":  {"internal/replica/sim/pauses/report_test.go", "internal/replica/sim/pauses/harness_test.go"},
 	"raftsql": {"raftsql/site_test.go"},
 }
 
 func TestReleaseWorkloads(t *testing.T) {
 	old, next := checkOutForJudges(t)
-	old.install(t, "internal/testing/workload", "internal/testing/workload/*.go")
+	old.install(t, "internal/replica/sim/workload", "internal/replica/sim/workload/*.go")
 	for name, files := range reporters {
 		t.Run(name, func(t *testing.T) {
 			dir := name + "/reporter"

@@ -143,13 +143,13 @@ var tableHost = []Mutant{
 		New:    "		_ = i.write(data)",
 	},
 	{
-		Number: "F23", Name: "checksum-of-data-ignored", File: "internal/checked/checked.go",
+		Number: "F23", Name: "checksum-of-data-ignored", File: "internal/sys/checked/checked.go",
 		Change: "The data of a block are not checked. A flipped bit changes a command.",
 		Old:    "Sum(block[headSize:]) != binary.LittleEndian.Uint32(block[4:])",
 		New:    "false",
 	},
 	{
-		Number: "F24", Name: "checksum-of-heads-ignored", File: "internal/checked/checked.go",
+		Number: "F24", Name: "checksum-of-heads-ignored", File: "internal/sys/checked/checked.go",
 		Change: "The place of a block is not checked. A repeated proposal is applied twice.",
 		Old:    "r.heads != binary.LittleEndian.Uint32(head[8:])",
 		New:    "false",

@@ -13,7 +13,7 @@ import (
 
 	"github.com/raft/raft"
 
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 const readersPerMember = 3

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"sync/atomic"
 
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftsql/internal/changed"
 	"github.com/raft/raft/raftsql/internal/turn"
 	"github.com/raft/raft/replica"

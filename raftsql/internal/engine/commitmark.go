@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"github.com/raft/raft/internal/fileread"
+	"github.com/raft/raft/internal/sys/fileread"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftsql/internal/pages"
 )

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/private"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftsql/internal/pages"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 )
 
 // A member that follows closely syncs each entry at once, and hears of each commit at once. Its own callers gain a round

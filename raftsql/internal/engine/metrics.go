@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raft/raft/internal/metrics"
+	"github.com/raft/raft/internal/sys/metrics"
 	"github.com/raft/raft/raftsql/internal/turn"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/replica"
 )
 

@@ -3,7 +3,7 @@ package engine
 import (
 	"context"
 
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/raftsql/internal/turn"
 )

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"runtime"
 
-	"github.com/raft/raft/internal/oserr"
+	"github.com/raft/raft/internal/sys/oserr"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/replica"
 )

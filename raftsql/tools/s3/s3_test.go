@@ -21,7 +21,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/raftsql/internal/history"
 	"github.com/raft/raft/raftsql/tools/internal/s3test"

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/marks"
 )
@@ -76,7 +77,7 @@ func (c *Cluster) checkBoundTerm(m *Member, e *raftpb.Entry) {
 	}
 	c.Mark(marks.BoundProposalsChecked)
 	if e.GetTerm() != term {
-		c.broken(BoundProposals, m, "appends a proposal at index %d in term %d, but the proposal is valid only in term %d",
+		c.broken(simrule.BoundProposals, m, "appends a proposal at index %d in term %d, but the proposal is valid only in term %d",
 			e.GetIndex(), e.GetTerm(), term).at(m, e.GetIndex())
 	}
 }
@@ -88,7 +89,7 @@ func (c *Cluster) checkBoundTerm(m *Member, e *raftpb.Entry) {
 func (c *Cluster) settleBound(m *Member, e *raftpb.Entry) {
 	op, _, ok := c.Truth.boundTo(e)
 	if ok && c.Truth.lost[op] {
-		c.broken(BoundProposals, m, "applies the proposal at index %d, although it was already reported as lost",
+		c.broken(simrule.BoundProposals, m, "applies the proposal at index %d, although it was already reported as lost",
 			e.GetIndex()).at(m, e.GetIndex())
 	}
 	m.bound = slices.DeleteFunc(m.bound, func(b bound) bool {

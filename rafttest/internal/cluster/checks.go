@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/marks"
 )
@@ -47,14 +48,14 @@ func (c *Cluster) checkRestarted(m *Member) {
 	forgotTerm := s.Term < d.DurableTerm()
 	changedVote := s.Term == d.DurableTerm() && s.Vote != d.vote()
 	if forgotTerm || changedVote {
-		c.broken(ElectionSafety, m, "restarts with term %d and a vote for member %d, but its disk has term %d and a vote for member %d",
+		c.broken(simrule.ElectionSafety, m, "restarts with term %d and a vote for member %d, but its disk has term %d and a vote for member %d",
 			s.Term, s.Vote, d.DurableTerm(), d.vote())
 	}
 	if last, err := m.Node.Term(s.LastIndex); err == nil && s.Term < last {
-		c.broken(OnlyGrows, m, "restarts with term %d, which is lower than term %d of its last entry", s.Term, last)
+		c.broken(simrule.OnlyGrows, m, "restarts with term %d, which is lower than term %d of its last entry", s.Term, last)
 	}
 	if s.LastIndex < d.Last() {
-		c.broken(MatchTruth, m, "restarts with a log that ends at index %d, but its disk has entries up to index %d", s.LastIndex, d.Last())
+		c.broken(simrule.MatchTruth, m, "restarts with a log that ends at index %d, but its disk has entries up to index %d", s.LastIndex, d.Last())
 	}
 	c.checkConfiguration(m)
 }
@@ -80,7 +81,7 @@ func (c *Cluster) checkMember(m *Member) {
 		return
 	}
 	if told := m.seen.soft; told.Lead != s.Lead || told.RaftState != s.RaftState {
-		c.broken(LeaderIsTold, m, "is a %v with leader %d, but its last Ready.SoftState reported a %v with leader %d",
+		c.broken(simrule.LeaderIsTold, m, "is a %v with leader %d, but its last Ready.SoftState reported a %v with leader %d",
 			s.RaftState, s.Lead, told.RaftState, told.Lead)
 	}
 	c.checkGrowth(m, &s, was)
@@ -103,7 +104,7 @@ func (c *Cluster) checkWholeState(m *Member, index uint64) {
 	c.Mark(marks.InvariantsChecked)
 	reads, unchecked := m.Disk.Reads, m.Disk.unchecked
 	if err := m.Node.CheckInvariants(); err != nil {
-		c.broken(Invariants, m, "%v", err)
+		c.broken(simrule.Invariants, m, "%v", err)
 	}
 	m.Disk.Reads, m.Disk.unchecked = reads, unchecked // the reads of a check do not count
 	c.checkTerms(m, index)
@@ -111,12 +112,12 @@ func (c *Cluster) checkWholeState(m *Member, index uint64) {
 
 // broken records that a member breaks a rule. The caller can add the log entries that show the
 // violation.
-func (c *Cluster) broken(rule Rule, m *Member, format string, args ...any) *Violation {
+func (c *Cluster) broken(rule simrule.Rule, m *Member, format string, args ...any) *Violation {
 	return c.failAt(rule, m, fmt.Sprintf("member %d ", m.ID)+fmt.Sprintf(format, args...))
 }
 
 // failAt is like broken, but does not name the member in the text.
-func (c *Cluster) failAt(rule Rule, m *Member, detail string) *Violation {
+func (c *Cluster) failAt(rule simrule.Rule, m *Member, detail string) *Violation {
 	v := &Violation{Rule: rule, Detail: detail, Members: []uint64{m.ID}}
 	c.Fail(v)
 	return v
@@ -125,13 +126,13 @@ func (c *Cluster) failAt(rule Rule, m *Member, detail string) *Violation {
 func (c *Cluster) checkGrowth(m *Member, s, was *raft.BasicStatus) {
 	switch {
 	case s.Term < was.Term:
-		c.broken(OnlyGrows, m, "lowers its term from %d to %d; a term must never decrease", was.Term, s.Term)
+		c.broken(simrule.OnlyGrows, m, "lowers its term from %d to %d; a term must never decrease", was.Term, s.Term)
 	case s.Commit < was.Commit:
-		c.broken(OnlyGrows, m, "lowers its commit index from %d to %d; a commit index must never decrease", was.Commit, s.Commit)
+		c.broken(simrule.OnlyGrows, m, "lowers its commit index from %d to %d; a commit index must never decrease", was.Commit, s.Commit)
 	case s.Applied < was.Applied:
-		c.broken(OnlyGrows, m, "lowers its applied index from %d to %d; an applied index must never decrease", was.Applied, s.Applied)
+		c.broken(simrule.OnlyGrows, m, "lowers its applied index from %d to %d; an applied index must never decrease", was.Applied, s.Applied)
 	case s.Term == was.Term && was.Vote != raft.None && s.Vote != was.Vote:
-		c.broken(ElectionSafety, m, "votes for both member %d and member %d in term %d", was.Vote, s.Vote, s.Term)
+		c.broken(simrule.ElectionSafety, m, "votes for both member %d and member %d in term %d", was.Vote, s.Vote, s.Term)
 	}
 }
 
@@ -153,7 +154,7 @@ func (c *Cluster) checkCommit(m *Member, s *raft.BasicStatus, from uint64) {
 				t.changes = append(t.changes, i)
 			}
 		case t.committed[i].term != term:
-			c.broken(StateMachineSafety, m, "commits an entry at index %d with term %d, but an entry of term %d is already committed there",
+			c.broken(simrule.StateMachineSafety, m, "commits an entry at index %d with term %d, but an entry of term %d is already committed there",
 				i, term, t.committed[i].term).at(m, i)
 		}
 	}
@@ -169,7 +170,7 @@ func (c *Cluster) checkCommit(m *Member, s *raft.BasicStatus, from uint64) {
 			c.checkDurable(m, s.Commit)
 		}
 		if term, err := m.Node.Term(s.Commit); err == nil && term != s.Term && !learned {
-			c.broken(LeaderCompleteness, m, "leads term %d and commits up to index %d, an entry of the earlier term %d; "+
+			c.broken(simrule.LeaderCompleteness, m, "leads term %d and commits up to index %d, an entry of the earlier term %d; "+
 				"a leader may commit such an entry only together with one of its own term (Raft paper, §5.4.2)",
 				s.Term, s.Commit, term).at(m, s.Commit)
 		}
@@ -187,7 +188,7 @@ func (c *Cluster) checkDurable(m *Member, index uint64) {
 		f := c.Member(id)
 		return f != nil && f.Disk.holds(index, term)
 	}); half != nil {
-		c.broken(CommittedIsDurable, m, "commits the entry at index %d (term %d), but only %d of the voters %v have it on disk, "+
+		c.broken(simrule.CommittedIsDurable, m, "commits the entry at index %d (term %d), but only %d of the voters %v have it on disk, "+
 			"which is not a majority", index, term, holders, half).at(m, index)
 	}
 }
@@ -198,7 +199,7 @@ func (c *Cluster) checkRole(m *Member, s, was *raft.BasicStatus) {
 		c.checkLeader(m, s)
 	case raft.StatePreCandidate:
 		if s.Term != was.Term || s.Vote != was.Vote {
-			c.broken(PreVotePurity, m, "changes its term from %d to %d and its vote from member %d to member %d as a pre-candidate; "+
+			c.broken(simrule.PreVotePurity, m, "changes its term from %d to %d and its vote from member %d to member %d as a pre-candidate; "+
 				"a pre-vote must change neither", was.Term, s.Term, was.Vote, s.Vote)
 		}
 		c.checkNoConfigGap(m, s)
@@ -224,10 +225,10 @@ func (c *Cluster) checkAppendOnly(m *Member, s, was *raft.BasicStatus) {
 		term, err := m.Node.Term(was.LastIndex)
 		switch {
 		case s.LastIndex < was.LastIndex:
-			c.broken(LeaderAppendOnly, m, "truncates its log as the leader of term %d, from index %d to index %d; a leader may only append",
+			c.broken(simrule.LeaderAppendOnly, m, "truncates its log as the leader of term %d, from index %d to index %d; a leader may only append",
 				s.Term, was.LastIndex, s.LastIndex)
 		case err == nil && m.seen.lastTerm != 0 && term != m.seen.lastTerm:
-			c.broken(LeaderAppendOnly, m, "replaces an entry as the leader of term %d: index %d had term %d, and now has term %d; "+
+			c.broken(simrule.LeaderAppendOnly, m, "replaces an entry as the leader of term %d: index %d had term %d, and now has term %d; "+
 				"a leader may only append", s.Term, was.LastIndex, m.seen.lastTerm, term)
 		}
 	}
@@ -239,7 +240,7 @@ func (c *Cluster) afterStep(m *Member, msg *raftpb.Message, err error) {
 	case raftpb.MsgPreVote:
 		c.Mark(marks.PreVotePurityChecked)
 		if s, was := m.Node.BasicStatus(), &m.seen.status; s.Term != was.Term || s.Vote != was.Vote {
-			c.brokenBy(PreVotePurity, m, msg, "handles a pre-vote request from member %d by changing its term from %d to %d and its vote "+
+			c.brokenBy(simrule.PreVotePurity, m, msg, "handles a pre-vote request from member %d by changing its term from %d to %d and its vote "+
 				"from member %d to member %d; a pre-vote must change neither", msg.From, was.Term, s.Term, was.Vote, s.Vote)
 		}
 	case raftpb.MsgVote:
@@ -277,7 +278,7 @@ func (c *Cluster) checkFollows(m *Member, msg *raftpb.Message, err error) {
 		return
 	}
 	if s.Lead != msg.From || s.RaftState != raft.StateFollower {
-		c.brokenBy(LeaderIsFollowed, m, msg, "does not follow member %d, the leader of term %d, after a message from that leader: "+
+		c.brokenBy(simrule.LeaderIsFollowed, m, msg, "does not follow member %d, the leader of term %d, after a message from that leader: "+
 			"it is a %v with leader %d", msg.From, msg.Term, s.RaftState, s.Lead)
 	}
 	if c.timed && s.Lead == msg.From {
@@ -309,11 +310,11 @@ func (c *Cluster) checkMatch(m *Member, msg *raftpb.Message) {
 		}
 		sameProgress := was.term == now.term && was.epoch == now.epoch
 		if sameProgress && now.index < was.index {
-			c.broken(OnlyGrows, m, "lowers the match index of member %d from %d to %d within one term; a match index must never decrease",
+			c.broken(simrule.OnlyGrows, m, "lowers the match index of member %d from %d to %d within one term; a match index must never decrease",
 				pr.ID, was.index, now.index)
 		}
 		if f := c.Member(pr.ID); now != was && pr.Match > 0 && f.ackedTo(term, m.ID, pr.Epoch) < pr.Match {
-			v := c.broken(MatchTruth, m, "records for member %d the match index %d, but that member has acknowledged only index %d to this "+
+			v := c.broken(simrule.MatchTruth, m, "records for member %d the match index %d, but that member has acknowledged only index %d to this "+
 				"leader since it was added", pr.ID, pr.Match, f.ackedTo(term, m.ID, pr.Epoch))
 			v.Members = []uint64{m.ID, pr.ID}
 			v.Cells = []Cell{{Member: pr.ID, Index: pr.Match}}
@@ -330,10 +331,10 @@ func (c *Cluster) checkInflightLimits(m *Member, pr *raft.PeerStatus) {
 	tooLarge := pr.Inflight > 1 && pr.InflightBytes > c.Setup.MaxInflightBytes+largestAppend
 	switch {
 	case tooMany:
-		c.broken(Limits, m, "has %d appends in flight to member %d, which exceeds MaxInflightMsgs (%d)",
+		c.broken(simrule.Limits, m, "has %d appends in flight to member %d, which exceeds MaxInflightMsgs (%d)",
 			pr.Inflight, pr.ID, c.Setup.MaxInflightMsgs)
 	case tooLarge:
-		c.broken(Limits, m, "has %d bytes in flight to member %d, which exceeds MaxInflightBytes (%d) by more than one append",
+		c.broken(simrule.Limits, m, "has %d bytes in flight to member %d, which exceeds MaxInflightBytes (%d) by more than one append",
 			pr.InflightBytes, pr.ID, c.Setup.MaxInflightBytes)
 	}
 }
@@ -371,7 +372,7 @@ func (c *Cluster) checkAcksKept(m *Member) {
 		a, lead := &m.acks[i], c.Member(m.acks[i].To)
 		lost := !a.forgotten && a.index > m.Disk.Last() && a.Term == m.Disk.DurableTerm()
 		if lost && lead.leadsIn(a.Term) {
-			c.broken(MatchTruth, m, "has lost an acknowledged entry: it acknowledged index %d to member %d in term %d, "+
+			c.broken(simrule.MatchTruth, m, "has lost an acknowledged entry: it acknowledged index %d to member %d in term %d, "+
 				"but the log on its disk now ends at index %d", a.index, a.To, a.Term, m.Disk.Last()).at(m, a.index)
 		}
 	}
@@ -393,7 +394,7 @@ func (c *Cluster) checkTerms(m *Member, index uint64) {
 	for i := first; i <= last; i++ {
 		stored, known := d.termAt(i)
 		if term, err := m.Node.Term(i); known && err == nil && term != stored {
-			c.broken(LogMatching, m, "returns a wrong term from RawNode.Term: for index %d it returns term %d, but the entry on its disk has term %d",
+			c.broken(simrule.LogMatching, m, "returns a wrong term from RawNode.Term: for index %d it returns term %d, but the entry on its disk has term %d",
 				i, term, stored).at(m, i)
 		}
 	}
@@ -411,7 +412,7 @@ func contentOf(ents []*raftpb.Entry) (sum uint64) {
 // Their checksum must still equal the earlier one, which the caller passes in.
 func (c *Cluster) checkUnchanged(m *Member, ents []*raftpb.Entry, was uint64, what string) {
 	if contentOf(ents) != was {
-		c.broken(Invariants, m, "has modified the entries of %s after Ready returned them", what)
+		c.broken(simrule.Invariants, m, "has modified the entries of %s after Ready returned them", what)
 	}
 }
 
@@ -427,7 +428,7 @@ func (c *Cluster) checkConfiguration(m *Member) {
 	got := raftpb.DescribeConfState(m.Node.Status().Config)
 	want := raftpb.DescribeConfState(m.Config)
 	if got != want {
-		c.broken(ConfigurationSafety, m, "uses the configuration %s, but the entries that it has applied result in %s", got, want)
+		c.broken(simrule.ConfigurationSafety, m, "uses the configuration %s, but the entries that it has applied result in %s", got, want)
 	}
 }
 
@@ -447,7 +448,7 @@ func (c *Cluster) checkCommitSynced(m *Member, rd *raft.Ready, change uint64) {
 			return
 		}
 	}
-	c.broken(PromisesAreDurable, m, "returns a Ready that applies the configuration change at index %d, "+
+	c.broken(simrule.PromisesAreDurable, m, "returns a Ready that applies the configuration change at index %d, "+
 		"before a commit index that covers this change is synced to disk", change)
 }
 
@@ -472,7 +473,7 @@ func (c *Cluster) checkHeartbeatAnswer(m *Member, msg *raftpb.Message) {
 		return
 	}
 	if asked.Epoch != msg.Epoch || string(asked.Context) != string(msg.Context) {
-		c.brokenBy(AnswersFit, m, msg, "responds to a heartbeat (epoch %d, context %x) with epoch %d and context %x; the response must echo both",
+		c.brokenBy(simrule.AnswersFit, m, msg, "responds to a heartbeat (epoch %d, context %x) with epoch %d and context %x; the response must echo both",
 			asked.Epoch, asked.Context, msg.Epoch, msg.Context)
 	}
 }

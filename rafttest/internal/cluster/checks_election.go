@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/marks"
 )
@@ -22,11 +23,11 @@ func (c *Cluster) checkCampaign(m *Member, s, was *raft.BasicStatus) {
 	timedOut := c.timed && was.RaftState == raft.StateFollower && slices.Contains(timeoutActions, c.doing)
 	justVoted := d.voted && m.ticks-d.votedAt < uint64(c.Setup.ElectionTick)
 	if timedOut && justVoted {
-		c.broken(VotersWait, m, "campaigns only %d ticks after it voted for another member; it must wait for an election timeout",
+		c.broken(simrule.VotersWait, m, "campaigns only %d ticks after it voted for another member; it must wait for an election timeout",
 			m.ticks-d.votedAt)
 	}
 	if c.Setup.LeaseReads && s.RaftState == raft.StateCandidate && !c.toldToCampaign && m.withholdsVotes(c.Setup) {
-		c.broken(LeaseExclusivity, m, "votes for itself in term %d, only %d ticks after it acknowledged a heartbeat; "+
+		c.broken(simrule.LeaseExclusivity, m, "votes for itself in term %d, only %d ticks after it acknowledged a heartbeat; "+
 			"the leader's lease may still rely on that acknowledgement", s.Term, m.ticks-m.heardAt)
 	}
 }
@@ -38,10 +39,10 @@ func (c *Cluster) checkTransfer(m *Member, t raft.TransferResult) {
 	leads := slices.Contains(c.Truth.leaders, leaderOf{term: s.Term, id: t.Target})
 	switch {
 	case t.Err == nil && !leads:
-		c.broken(TransfersSucceed, m, "reports a successful leadership transfer to member %d, but that member does not lead term %d",
+		c.broken(simrule.TransfersSucceed, m, "reports a successful leadership transfer to member %d, but that member does not lead term %d",
 			t.Target, s.Term)
 	case t.Err != nil && leads:
-		c.broken(TransfersSucceed, m, "reports a failed leadership transfer to member %d, but that member leads term %d", t.Target, s.Term)
+		c.broken(simrule.TransfersSucceed, m, "reports a failed leadership transfer to member %d, but that member leads term %d", t.Target, s.Term)
 	}
 }
 
@@ -55,13 +56,13 @@ func (c *Cluster) checkTransferTarget(m *Member, msg *raftpb.Message) {
 	term, err := m.Node.Term(last)
 	target := c.Member(msg.GetTo())
 	if !slices.Contains(m.Config.GetVoters(), msg.GetTo()) && !slices.Contains(m.Config.GetVotersOutgoing(), msg.GetTo()) {
-		c.brokenBy(TransfersSucceed, m, msg, "sends MsgTimeoutNow to member %d, which is not a voter; leadership may be transferred only to a voter",
+		c.brokenBy(simrule.TransfersSucceed, m, msg, "sends MsgTimeoutNow to member %d, which is not a voter; leadership may be transferred only to a voter",
 			msg.GetTo())
 	}
 	if err != nil || target == nil || target.Disk.holds(last, term) || target.ackedTo(msg.GetTerm(), m.ID, msg.GetEpoch()) >= last {
 		return
 	}
-	c.brokenBy(TransferHoldsProposals, m, msg, "sends MsgTimeoutNow to member %d, which lacks the last entry (index %d, term %d); "+
+	c.brokenBy(simrule.TransferHoldsProposals, m, msg, "sends MsgTimeoutNow to member %d, which lacks the last entry (index %d, term %d); "+
 		"the target of a transfer must catch up first", msg.GetTo(), last, term)
 }
 
@@ -73,7 +74,7 @@ func (c *Cluster) checkNoConfigGap(m *Member, s *raft.BasicStatus) {
 		c.Mark(marks.NoConfigGapChecked)
 	}
 	if change > m.Applied && change > c.Truth.bootstrapped {
-		c.broken(NoConfigGap, m, "campaigns in term %d before it has applied the committed configuration change at index %d (its applied index is %d)",
+		c.broken(simrule.NoConfigGap, m, "campaigns in term %d before it has applied the committed configuration change at index %d (its applied index is %d)",
 			s.Term, change, m.Applied).at(m, change)
 	}
 	c.checkTwoChanges(m, s)
@@ -91,7 +92,7 @@ func (c *Cluster) checkTwoChanges(m *Member, s *raft.BasicStatus) {
 			continue
 		}
 		if first != 0 {
-			c.broken(NoConfigGap, m, "campaigns in term %d with two unapplied configuration changes, "+
+			c.broken(simrule.NoConfigGap, m, "campaigns in term %d with two unapplied configuration changes, "+
 				"at indexes %d and %d (its applied index is %d); at most one may be unapplied", s.Term, first, i, m.Applied).at(m, first, i)
 			return
 		}
@@ -105,7 +106,7 @@ func (c *Cluster) checkLeader(m *Member, s *raft.BasicStatus) {
 	t := &c.Truth
 	for _, l := range t.leaders {
 		if l.term == s.Term {
-			c.broken(ElectionSafety, m, "becomes leader of term %d, but member %d was already elected in this term", s.Term, l.id).with(l.id)
+			c.broken(simrule.ElectionSafety, m, "becomes leader of term %d, but member %d was already elected in this term", s.Term, l.id).with(l.id)
 		}
 	}
 	t.leaders = append(t.leaders, leaderOf{term: s.Term, id: m.ID})
@@ -115,10 +116,10 @@ func (c *Cluster) checkLeader(m *Member, s *raft.BasicStatus) {
 		term, err := m.Node.Term(i)
 		switch {
 		case i > s.LastIndex:
-			c.broken(LeaderCompleteness, m, "leads term %d with a log that ends at index %d, but entries up to index %d are committed",
+			c.broken(simrule.LeaderCompleteness, m, "leads term %d with a log that ends at index %d, but entries up to index %d are committed",
 				s.Term, s.LastIndex, i).at(m, i)
 		case err == nil && term != t.committed[i].term:
-			c.broken(LeaderCompleteness, m, "leads term %d with an entry of term %d at index %d, but the committed entry there has term %d",
+			c.broken(simrule.LeaderCompleteness, m, "leads term %d with an entry of term %d at index %d, but the committed entry there has term %d",
 				s.Term, term, i, t.committed[i].term).at(m, i)
 		}
 	}
@@ -131,7 +132,7 @@ func (c *Cluster) checkLeader(m *Member, s *raft.BasicStatus) {
 		}
 		holdsLease := other.Up() && !other.Paused && other.seen.status.Lease
 		if other != m && holdsLease && other.seen.status.Term < s.Term {
-			c.broken(LeaseExclusivity, m, "becomes leader of term %d while member %d may still serve reads under its lease of term %d",
+			c.broken(simrule.LeaseExclusivity, m, "becomes leader of term %d while member %d may still serve reads under its lease of term %d",
 				s.Term, other.ID, other.seen.status.Term).with(other.ID)
 		}
 	}
@@ -143,7 +144,7 @@ func (c *Cluster) checkElected(m *Member, s *raft.BasicStatus) {
 		voter := c.Member(id)
 		return voter != nil && voter.hasVotedFor(m.ID, s.Term)
 	}); half != nil {
-		c.broken(ElectionSafety, m, "becomes leader of term %d with the votes of only %d of the voters %v, which is not a majority",
+		c.broken(simrule.ElectionSafety, m, "becomes leader of term %d with the votes of only %d of the voters %v, which is not a majority",
 			s.Term, votes, half)
 	}
 }
@@ -156,7 +157,7 @@ func (c *Cluster) checkVote(m *Member, asked *raftpb.Message) {
 	term, err := m.Node.Term(last)
 	candidateIsBehind := asked.LogTerm < term || (asked.LogTerm == term && asked.Index < last)
 	if err == nil && candidateIsBehind {
-		c.brokenBy(VoteRestriction, m, asked, "votes for a candidate with an older log: its own ends at index %d (term %d), "+
+		c.brokenBy(simrule.VoteRestriction, m, asked, "votes for a candidate with an older log: its own ends at index %d (term %d), "+
 			"but that of member %d ends at index %d (term %d)", last, term, asked.From, asked.Index, asked.LogTerm).at(m, last)
 	}
 }
@@ -179,7 +180,7 @@ func (c *Cluster) noteVote(m *Member, msg *raftpb.Message, vote uint64) {
 		}
 		m.votes = append(m.votes, sentVote{Term: msg.Term, For: vote})
 	default:
-		c.brokenBy(ElectionSafety, m, msg, "votes for member %d in term %d, but has already voted for member %d in this term",
+		c.brokenBy(simrule.ElectionSafety, m, msg, "votes for member %d in term %d, but has already voted for member %d in this term",
 			vote, msg.Term, was)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/progress"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/marks"
@@ -20,9 +21,9 @@ func (c *Cluster) checkOwnReads(m *Member) {
 	c.Mark(marks.BackgroundFetchesChecked)
 	switch {
 	case read.snapshot:
-		c.broken(BackgroundFetches, m, "calls Storage.Snapshot itself, but with BackgroundFetch it must request a Fetch")
+		c.broken(simrule.BackgroundFetches, m, "calls Storage.Snapshot itself, but with BackgroundFetch it must request a Fetch")
 	case read.lowest > 0:
-		c.broken(BackgroundFetches, m, "calls Storage.Entries itself, from index %d on, but with BackgroundFetch it must request a Fetch",
+		c.broken(simrule.BackgroundFetches, m, "calls Storage.Entries itself, from index %d on, but with BackgroundFetch it must request a Fetch",
 			read.lowest).at(m, read.lowest)
 	}
 }
@@ -33,10 +34,10 @@ func (c *Cluster) checkFetch(m *Member, f raft.Fetch) {
 		return o.For == f.For && o.Term == f.Term && o.Epoch == f.Epoch && (f.For != raft.None || o.Lo == f.Lo)
 	})
 	if repeated {
-		c.broken(Limits, m, "requests a second Fetch of %s, before the first one has finished", describeFetch(f))
+		c.broken(simrule.Limits, m, "requests a second Fetch of %s, before the first one has finished", describeFetch(f))
 	}
 	if most := c.Setup.MaxCommittedSizePerReady; f.For == raft.None && most > 0 && f.MaxBytes > most {
-		c.broken(Limits, m, "requests a Fetch of %d bytes to apply, which exceeds MaxCommittedSizePerReady (%d)", f.MaxBytes, most)
+		c.broken(simrule.Limits, m, "requests a Fetch of %d bytes to apply, which exceeds MaxCommittedSizePerReady (%d)", f.MaxBytes, most)
 	}
 	pr, found := m.progressOf(f.For)
 	if !found || f.Hi == 0 {
@@ -47,7 +48,7 @@ func (c *Cluster) checkFetch(m *Member, f raft.Fetch) {
 	tooMany := uint64(pr.Inflight)+appends > uint64(limits.MaxInflightMsgs)
 	tooLarge := appends > 1 && pr.InflightBytes+f.MaxBytes > limits.MaxInflightBytes
 	if tooMany || tooLarge {
-		c.broken(Limits, m, "requests a Fetch of %d bytes for member %d, which already has %d appends (%d bytes) in flight; "+
+		c.broken(simrule.Limits, m, "requests a Fetch of %d bytes for member %d, which already has %d appends (%d bytes) in flight; "+
 			"together they exceed MaxInflightMsgs or MaxInflightBytes", f.MaxBytes, f.For, pr.Inflight, pr.InflightBytes)
 	}
 }
@@ -57,7 +58,7 @@ func (c *Cluster) checkFetch(m *Member, f raft.Fetch) {
 func (c *Cluster) checkFetchedAppend(m *Member, msg *raftpb.Message) {
 	for _, e := range msg.Entries {
 		if term, err := m.Node.Term(e.GetIndex()); err == nil && term != e.GetTerm() {
-			c.brokenBy(LogMatching, m, msg, "sends an outdated entry from a Fetch: index %d has term %d in the message, but term %d in its log",
+			c.brokenBy(simrule.LogMatching, m, msg, "sends an outdated entry from a Fetch: index %d has term %d in the message, but term %d in its log",
 				e.GetIndex(), e.GetTerm(), term).at(m, e.GetIndex())
 		}
 	}

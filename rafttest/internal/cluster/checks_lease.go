@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/marks"
 )
@@ -18,15 +19,15 @@ import (
 func (c *Cluster) checkLease(m *Member, s *raft.BasicStatus) {
 	if i := slices.IndexFunc(c.Truth.leaders, func(l leaderOf) bool { return l.term > s.Term }); i >= 0 {
 		l := c.Truth.leaders[i]
-		c.broken(LeaseExclusivity, m, "may still serve reads under its lease of term %d, but member %d has become leader of term %d",
+		c.broken(simrule.LeaseExclusivity, m, "may still serve reads under its lease of term %d, but member %d has become leader of term %d",
 			s.Term, l.id, l.term).with(l.id)
 	}
 	if d := &m.timing; d.timeoutNowTo != raft.None && d.timeoutNowTerm == s.Term {
-		c.broken(LeaseExclusivity, m, "may still serve reads under its lease of term %d, "+
+		c.broken(simrule.LeaseExclusivity, m, "may still serve reads under its lease of term %d, "+
 			"but has told member %d to campaign (MsgTimeoutNow) in this term", s.Term, d.timeoutNowTo).with(d.timeoutNowTo)
 	}
 	if half, loyal := minority(m.Config, func(id uint64) bool { return id == m.ID || c.Member(id).withholdsVotes(c.Setup) }); half != nil {
-		c.broken(LeaseExclusivity, m, "may serve reads under its lease of term %d, but only %d of the voters %v have promised to grant no "+
+		c.broken(simrule.LeaseExclusivity, m, "may serve reads under its lease of term %d, but only %d of the voters %v have promised to grant no "+
 			"votes, which is not a majority", s.Term, loyal, half).Members = half
 	}
 	for _, half := range [2][]uint64{m.Config.GetVoters(), m.Config.GetVotersOutgoing()} {
@@ -94,7 +95,7 @@ func (m *Member) withholdsVotes(s *Setup) bool {
 // checkVotePromise checks that a vote does not break a promise on which a leader's lease depends.
 func (c *Cluster) checkVotePromise(m *Member, asked *raftpb.Message) {
 	if c.Setup.LeaseReads && m.withholdsVotes(c.Setup) && string(asked.Context) != campaignTransfer {
-		c.brokenBy(LeaseExclusivity, m, asked, "votes for member %d only %d ticks after it acknowledged a heartbeat; "+
+		c.brokenBy(simrule.LeaseExclusivity, m, asked, "votes for member %d only %d ticks after it acknowledged a heartbeat; "+
 			"the leader's lease of %d ticks may still rely on that acknowledgement",
 			asked.From, m.ticks-m.heardAt, c.Setup.ElectionTick-c.Setup.drift())
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/progress"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/marks"
@@ -24,7 +25,7 @@ func (c *Cluster) checkApplyLimit(m *Member, ents []*raftpb.Entry) {
 	alreadyFull := waits >= most
 	overfills := len(ents) > 1 && waits+size > most // a single entry may exceed the limit
 	if alreadyFull || overfills {
-		c.broken(Limits, m, "returns a Ready with %d committed entries (%d bytes) while %d earlier bytes are not applied yet, "+
+		c.broken(simrule.Limits, m, "returns a Ready with %d committed entries (%d bytes) while %d earlier bytes are not applied yet, "+
 			"which exceeds MaxCommittedSizePerReady (%d)", len(ents), size, waits, most)
 	}
 }
@@ -55,7 +56,7 @@ func (m *Member) pendingReads() (waits int) {
 // checkPendingReads checks that at most MaxPendingReads reads wait for an index.
 func (c *Cluster) checkPendingReads(m *Member) {
 	if waits, most := m.pendingReads(), c.Setup.MaxPendingReads; most > 0 && waits > most {
-		c.broken(Limits, m, "has %d pending reads, which exceeds MaxPendingReads (%d)", waits, most)
+		c.broken(simrule.Limits, m, "has %d pending reads, which exceeds MaxPendingReads (%d)", waits, most)
 	}
 }
 
@@ -64,7 +65,7 @@ func (c *Cluster) checkNoProposals(m *Member, s, was *raft.BasicStatus) {
 	sameOffice := was.RaftState == raft.StateLeader && was.Term == s.Term
 	sameTransfer := was.LeadTransferee != raft.None && s.LeadTransferee == was.LeadTransferee
 	if sameOffice && sameTransfer && s.LastIndex > was.LastIndex {
-		c.broken(TransferHoldsProposals, m, "appends entries up to index %d during a leadership transfer to member %d; "+
+		c.broken(simrule.TransferHoldsProposals, m, "appends entries up to index %d during a leadership transfer to member %d; "+
 			"the log must not grow during a transfer", s.LastIndex, s.LeadTransferee)
 	}
 }
@@ -111,7 +112,7 @@ func (c *Cluster) checkWindow(m *Member, msg *raftpb.Message) {
 		*w = window{term: msg.Term, epoch: msg.Epoch, sent: w.sent[:0]}
 	}
 	if w.quiet && msg.Index < w.last {
-		c.brokenBy(Limits, m, msg, "resends the entries after index %d to member %d, although they are still in flight and no loss was reported",
+		c.brokenBy(simrule.Limits, m, msg, "resends the entries after index %d to member %d, although they are still in flight and no loss was reported",
 			msg.Index, msg.To)
 	}
 	if w.last != msg.Index {
@@ -121,7 +122,7 @@ func (c *Cluster) checkWindow(m *Member, msg *raftpb.Message) {
 	fullByCount := n >= limits.MaxInflightMsgs
 	fullByBytes := n > 0 && w.bytes >= limits.MaxInflightBytes
 	if fullByCount || fullByBytes {
-		c.brokenBy(Limits, m, msg, "sends %d entries after index %d to member %d, although its %d appends in flight (%d bytes) already reach "+
+		c.brokenBy(simrule.Limits, m, msg, "sends %d entries after index %d to member %d, although its %d appends in flight (%d bytes) already reach "+
 			"MaxInflightMsgs or MaxInflightBytes", len(msg.Entries), msg.Index, msg.To, n, w.bytes)
 	}
 	size := uint64(raftpb.EntriesSize(msg.Entries))
@@ -160,7 +161,7 @@ func (c *Cluster) checkUnsent(m *Member, s *raft.BasicStatus) {
 		case n > max(limits.MaxInflightMsgs/2, promptAppends):
 			c.Mark(marks.EntriesGathered)
 		default:
-			c.broken(Limits, m, "does not send the entries after index %d to member %d, "+
+			c.broken(simrule.Limits, m, "does not send the entries after index %d to member %d, "+
 				"although only %d appends are in flight and MaxInflightMsgs is %d", w.last, id, n, limits.MaxInflightMsgs)
 		}
 	}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -16,7 +17,7 @@ func (c *Cluster) checkFollowerCommit(m *Member, s *raft.BasicStatus, first uint
 	changes := c.Truth.changes
 	includesChange := len(changes) > 0 && changes[len(changes)-1] >= first
 	if includesChange || term != s.Term {
-		c.broken(LeaderCompleteness, m, "is a follower in term %d and commits indexes %d to %d before its leader; "+
+		c.broken(simrule.LeaderCompleteness, m, "is a follower in term %d and commits indexes %d to %d before its leader; "+
 			"FollowerCommit allows that only for commands of the current term", s.Term, first, s.Commit).at(m, s.Commit)
 	}
 	if config == nil {
@@ -27,7 +28,7 @@ func (c *Cluster) checkFollowerCommit(m *Member, s *raft.BasicStatus, first uint
 		return f != nil && f.Disk.holds(s.Commit, term)
 	}
 	if half, holders := minority(config.State, holdsEntry); half != nil {
-		c.broken(CommittedIsDurable, m, "is a follower and commits index %d (term %d) before its leader, "+
+		c.broken(simrule.CommittedIsDurable, m, "is a follower and commits index %d (term %d) before its leader, "+
 			"but only %d of the voters %v have that entry on disk, which is not a majority", s.Commit, term, holders, half).at(m, s.Commit)
 	}
 }
@@ -39,7 +40,7 @@ func (c *Cluster) checkPermit(m *Member, msg *raftpb.Message) {
 		return
 	}
 	if term, _ := m.Node.Term(msg.Index); term != msg.Term {
-		c.brokenBy(StateMachineSafety, m, msg, "advances its commit index on the leader's FollowerCommit permission for index %d (term %d), "+
+		c.brokenBy(simrule.StateMachineSafety, m, msg, "advances its commit index on the leader's FollowerCommit permission for index %d (term %d), "+
 			"although its log lacks that entry", msg.Index, msg.Term)
 	}
 }

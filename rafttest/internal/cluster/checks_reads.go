@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/marks"
 )
@@ -62,7 +63,7 @@ func (c *Cluster) checkReadConfirmed(m *Member, msg *raftpb.Message) {
 		return leaderOrReader || *at(&cs.last, id) > arrived.count
 	}
 	if half, confirmed := minority(m.Config, hasConfirmed); half != nil {
-		c.brokenBy(ReadsAreConfirmed, m, msg, "responds to a read request of member %d before a majority has confirmed its leadership: "+
+		c.brokenBy(simrule.ReadsAreConfirmed, m, msg, "responds to a read request of member %d before a majority has confirmed its leadership: "+
 			"of the voters %v, only %d have", msg.To, half, confirmed)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/marks"
 )
@@ -15,11 +16,11 @@ func (c *Cluster) checkReady(m *Member, rd *raft.Ready) {
 	h := rd.HardState
 	newTermOrVote := h != nil && (h.Term != m.seen.hard.GetTerm() || h.Vote != m.seen.hard.GetVote())
 	if newTermOrVote && !rd.MustSync {
-		c.broken(PromisesAreDurable, m, "returns a Ready that changes its term or vote (term %d, vote for member %d), but does not set MustSync",
+		c.broken(simrule.PromisesAreDurable, m, "returns a Ready that changes its term or vote (term %d, vote for member %d), but does not set MustSync",
 			h.Term, h.Vote)
 	}
 	if !rd.MustSync && (len(rd.Entries) > 0 || rd.Snapshot != nil) {
-		c.broken(PromisesAreDurable, m, "returns a Ready with entries or a snapshot, but does not set MustSync")
+		c.broken(simrule.PromisesAreDurable, m, "returns a Ready with entries or a snapshot, but does not set MustSync")
 	}
 	if rd.HardState != nil {
 		m.seen.hard = rd.HardState
@@ -36,10 +37,10 @@ func (c *Cluster) checkEntriesToApply(m *Member, rd *raft.Ready) {
 	for _, e := range rd.CommittedEntries {
 		switch {
 		case e.GetIndex() != m.seen.applyingIndex+1:
-			c.broken(StateMachineSafety, m, "returns a Ready that applies index %d right after index %d; committed entries must be consecutive",
+			c.broken(simrule.StateMachineSafety, m, "returns a Ready that applies index %d right after index %d; committed entries must be consecutive",
 				e.GetIndex(), m.seen.applyingIndex)
 		case !m.Disk.holds(e.GetIndex(), e.GetTerm()):
-			c.broken(CommittedIsDurable, m, "returns a Ready that applies index %d (term %d), but that entry is not on its disk yet",
+			c.broken(simrule.CommittedIsDurable, m, "returns a Ready that applies index %d (term %d), but that entry is not on its disk yet",
 				e.GetIndex(), e.GetTerm()).at(m, e.GetIndex())
 		}
 		m.seen.applyingIndex = e.GetIndex()
@@ -59,16 +60,16 @@ func (c *Cluster) checkEntries(m *Member, ents []*raftpb.Entry) {
 	}
 	for i, e := range ents {
 		if i > 0 && e.GetIndex() != ents[i-1].GetIndex()+1 {
-			c.broken(LogMatching, m, "returns a Ready that writes index %d right after index %d; entries must be consecutive",
+			c.broken(simrule.LogMatching, m, "returns a Ready that writes index %d right after index %d; entries must be consecutive",
 				e.GetIndex(), ents[i-1].GetIndex())
 		}
 		if e.GetTerm() < prev {
-			c.broken(LogMatching, m, "returns a Ready that writes index %d with term %d after an entry of term %d; terms in a log must never decrease",
+			c.broken(simrule.LogMatching, m, "returns a Ready that writes index %d with term %d after an entry of term %d; terms in a log must never decrease",
 				e.GetIndex(), e.GetTerm(), prev)
 		}
 		c.checkBoundTerm(m, e)
 		if other, contradicts := c.Truth.note(e, prev); contradicts {
-			c.broken(LogMatching, m, "writes an entry at index %d and term %d that conflicts with an earlier one: "+
+			c.broken(simrule.LogMatching, m, "writes an entry at index %d and term %d that conflicts with an earlier one: "+
 				"%q after an entry of term %d, instead of %q after an entry of term %d",
 				e.GetIndex(), e.GetTerm(), e.GetData(), prev, other.entry.GetData(), other.prevTerm).at(m, e.GetIndex())
 		}
@@ -87,7 +88,7 @@ func (c *Cluster) checkOneChange(m *Member, e *raftpb.Entry) {
 	}
 	for i := s.Applied + 1; i < e.GetIndex(); i++ {
 		if term, err := m.Node.Term(i); err == nil && c.Truth.changesConfig(i, term) {
-			c.broken(ConfigurationSafety, m, "proposes a configuration change at index %d before it has applied the one at index %d; "+
+			c.broken(simrule.ConfigurationSafety, m, "proposes a configuration change at index %d before it has applied the one at index %d; "+
 				"only one change may be pending", e.GetIndex(), i).at(m, i, e.GetIndex())
 		}
 	}
@@ -108,7 +109,7 @@ func (c *Cluster) checkSent(m *Member, msg *raftpb.Message) {
 		}
 	case raftpb.MsgTransferLeader:
 		if !m.timing.transferRequested(msg.From) {
-			c.brokenBy(TransfersSucceed, m, msg, "asks member %d to transfer leadership to member %d, but no caller has requested that",
+			c.brokenBy(simrule.TransfersSucceed, m, msg, "asks member %d to transfer leadership to member %d, but no caller has requested that",
 				msg.To, msg.From)
 		}
 		return
@@ -129,19 +130,19 @@ func (c *Cluster) checkSentInTerm(m *Member, msg *raftpb.Message) {
 	d := m.Disk
 	c.Mark(marks.PromisesAreDurableChecked)
 	if msg.Term > d.DurableTerm() {
-		c.brokenBy(PromisesAreDurable, m, msg, "sends %v in term %d before that term is durable: its disk has term %d",
+		c.brokenBy(simrule.PromisesAreDurable, m, msg, "sends %v in term %d before that term is durable: its disk has term %d",
 			msg.Type, msg.Term, d.DurableTerm())
 	}
 	switch msg.Type {
 	case raftpb.MsgVote:
 		if d.vote() != m.ID {
-			c.brokenBy(PromisesAreDurable, m, msg, "requests votes in term %d before its vote for itself is durable: "+
+			c.brokenBy(simrule.PromisesAreDurable, m, msg, "requests votes in term %d before its vote for itself is durable: "+
 				"its disk has a vote for member %d", msg.Term, d.vote())
 		}
 		c.noteVote(m, msg, m.ID)
 	case raftpb.MsgVoteResp:
 		if !msg.Reject && (d.vote() != msg.To || d.DurableTerm() != msg.Term) {
-			c.brokenBy(PromisesAreDurable, m, msg, "grants member %d its vote in term %d before that vote is durable: "+
+			c.brokenBy(simrule.PromisesAreDurable, m, msg, "grants member %d its vote in term %d before that vote is durable: "+
 				"its disk has a vote for member %d in term %d", msg.To, msg.Term, d.vote(), d.DurableTerm())
 		}
 		if !msg.Reject {
@@ -173,7 +174,7 @@ func (c *Cluster) checkSentInTerm(m *Member, msg *raftpb.Message) {
 	}
 }
 
-func (c *Cluster) brokenBy(rule Rule, m *Member, msg *raftpb.Message, format string, args ...any) *Violation {
+func (c *Cluster) brokenBy(rule simrule.Rule, m *Member, msg *raftpb.Message, format string, args ...any) *Violation {
 	v := c.broken(rule, m, format, args...)
 	v.message = selectorOf(msg)
 	return v
@@ -183,7 +184,7 @@ func (c *Cluster) brokenBy(rule Rule, m *Member, msg *raftpb.Message, format str
 func (c *Cluster) checkAck(m *Member, msg *raftpb.Message) {
 	m.acknowledged(msg, c.epochOfAck(msg))
 	if msg.Index > m.Disk.Last() {
-		c.brokenBy(MatchTruth, m, msg, "acknowledges index %d to member %d, but the log on its disk ends at index %d",
+		c.brokenBy(simrule.MatchTruth, m, msg, "acknowledges index %d to member %d, but the log on its disk ends at index %d",
 			msg.Index, msg.To, m.Disk.Last()).at(m, msg.Index)
 		return
 	}
@@ -196,10 +197,10 @@ func (c *Cluster) checkAck(m *Member, msg *raftpb.Message) {
 	theirs, err := lead.Node.Term(msg.Index)
 	switch {
 	case msg.Index > lead.seen.status.LastIndex:
-		c.brokenBy(MatchTruth, m, msg, "acknowledges index %d to member %d, but the log of that leader ends at index %d",
+		c.brokenBy(simrule.MatchTruth, m, msg, "acknowledges index %d to member %d, but the log of that leader ends at index %d",
 			msg.Index, msg.To, lead.seen.status.LastIndex)
 	case known && err == nil && mine != theirs:
-		v := c.brokenBy(MatchTruth, m, msg, "acknowledges index %d to member %d, but its entry there has term %d, and the leader's has term %d",
+		v := c.brokenBy(simrule.MatchTruth, m, msg, "acknowledges index %d to member %d, but its entry there has term %d, and the leader's has term %d",
 			msg.Index, msg.To, mine, theirs)
 		v.Cells = []Cell{{Member: m.ID, Index: msg.Index}, {Member: lead.ID, Index: msg.Index}}
 	}
@@ -208,12 +209,12 @@ func (c *Cluster) checkAck(m *Member, msg *raftpb.Message) {
 // checkAppend checks that an append is a part of the leader's log, and respects the limits.
 func (c *Cluster) checkAppend(m *Member, msg *raftpb.Message) {
 	if term, err := m.Node.Term(msg.Index); err == nil && term != msg.LogTerm {
-		c.brokenBy(LogMatching, m, msg, "sends an append with prevLogIndex %d and prevLogTerm %d, but that entry has term %d in its log",
+		c.brokenBy(simrule.LogMatching, m, msg, "sends an append with prevLogIndex %d and prevLogTerm %d, but that entry has term %d in its log",
 			msg.Index, msg.LogTerm, term)
 	}
 	for i, e := range msg.Entries {
 		if e.GetIndex() != msg.Index+1+uint64(i) {
-			c.brokenBy(LogMatching, m, msg, "sends index %d at position %d of an append with prevLogIndex %d; the entries must be consecutive",
+			c.brokenBy(simrule.LogMatching, m, msg, "sends index %d at position %d of an append with prevLogIndex %d; the entries must be consecutive",
 				e.GetIndex(), i+1, msg.Index)
 		}
 	}
@@ -221,7 +222,7 @@ func (c *Cluster) checkAppend(m *Member, msg *raftpb.Message) {
 		c.checkFetchedAppend(m, msg)
 	}
 	if n := len(msg.Entries); n > 1 && uint64(raftpb.EntriesSize(msg.Entries)) > c.Setup.MaxSizePerMsg {
-		c.brokenBy(Limits, m, msg, "sends an append with %d entries (%d bytes), which exceeds MaxSizePerMsg (%d)",
+		c.brokenBy(simrule.Limits, m, msg, "sends an append with %d entries (%d bytes), which exceeds MaxSizePerMsg (%d)",
 			n, raftpb.EntriesSize(msg.Entries), c.Setup.MaxSizePerMsg)
 	}
 	if c.timed && len(msg.Entries) > 0 {
@@ -235,13 +236,13 @@ func (c *Cluster) checkSnapshot(m *Member, s *raftpb.Snapshot) {
 	i := meta.GetIndex()
 	switch {
 	case i > t.Commit():
-		c.broken(StateMachineSafety, m, "has a snapshot at index %d, but only entries up to index %d are committed", i, t.Commit())
+		c.broken(simrule.StateMachineSafety, m, "has a snapshot at index %d, but only entries up to index %d are committed", i, t.Commit())
 	case t.committed[i].term != meta.GetTerm() && t.committed[i].term != 0:
-		c.broken(StateMachineSafety, m, "has a snapshot with term %d at index %d, but the committed entry there has term %d",
+		c.broken(simrule.StateMachineSafety, m, "has a snapshot with term %d at index %d, but the committed entry there has term %d",
 			meta.GetTerm(), i, t.committed[i].term)
 	}
 	if cfg := t.configAt(i); cfg != nil && cfg.text != raftpb.DescribeConfState(meta.GetConfState()) {
-		c.broken(ConfigurationSafety, m, "has a snapshot at index %d with the configuration %s, but the configuration at that index is %s",
+		c.broken(simrule.ConfigurationSafety, m, "has a snapshot at index %d with the configuration %s, but the configuration at that index is %s",
 			i, raftpb.DescribeConfState(meta.GetConfState()), cfg.text)
 	}
 }
@@ -252,9 +253,9 @@ func (c *Cluster) checkApply(m *Member, e *raftpb.Entry) {
 	c.Mark(marks.StateMachineSafetyChecked)
 	switch {
 	case i != m.Applied+1:
-		c.broken(StateMachineSafety, m, "applies index %d right after index %d; entries must be applied consecutively", i, m.Applied)
+		c.broken(simrule.StateMachineSafety, m, "applies index %d right after index %d; entries must be applied consecutively", i, m.Applied)
 	case i > t.Commit() || t.committed[i].term != e.GetTerm():
-		c.broken(StateMachineSafety, m, "applies an entry of term %d at index %d, but no entry of that term is committed there",
+		c.broken(simrule.StateMachineSafety, m, "applies an entry of term %d at index %d, but no entry of that term is committed there",
 			e.GetTerm(), i).at(m, i)
 	}
 }
@@ -270,7 +271,7 @@ func (c *Cluster) checkConfig(m *Member, index uint64) {
 	if before != nil && before.Index == index {
 		c.Mark(marks.ConfigurationSafetyChecked)
 		if before.text != text {
-			c.broken(ConfigurationSafety, m, "applies the configuration change at index %d and gets %s, but another member got %s",
+			c.broken(simrule.ConfigurationSafety, m, "applies the configuration change at index %d and gets %s, but another member got %s",
 				index, text, before.text)
 		}
 		return
@@ -280,7 +281,7 @@ func (c *Cluster) checkConfig(m *Member, index uint64) {
 	}
 	t.Configs = append(t.Configs, config{Index: index, text: text, State: m.Config})
 	if index > t.bootstrapped && before != nil && !quorumsMeet(before.State, m.Config) {
-		c.broken(ConfigurationSafety, m, "applies the configuration change at index %d from %s to %s, "+
+		c.broken(simrule.ConfigurationSafety, m, "applies the configuration change at index %d from %s to %s, "+
 			"but a majority of the one need not overlap a majority of the other", index, before.text, text)
 	}
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -88,7 +89,7 @@ func (c *Cluster) checkVoteAgainstLeader(m *Member, asked *raftpb.Message) {
 	follows := was.Lead != raft.None && was.RaftState == raft.StateFollower
 	justHeard := d.leaderHeardAt > 0 && passed < uint64(c.Setup.ElectionTick)
 	if c.timed && !c.Setup.DisableCheckQuorum && follows && justHeard && string(asked.Context) != campaignTransfer {
-		c.brokenBy(Loyalty, m, asked, "grants a %v to member %d in term %d, only %d ticks after a message from member %d, "+
+		c.brokenBy(simrule.Loyalty, m, asked, "grants a %v to member %d in term %d, only %d ticks after a message from member %d, "+
 			"the leader of term %d; it must refuse for an election timeout", asked.Type, asked.From, asked.Term, passed, was.Lead, was.Term)
 	}
 }
@@ -107,7 +108,7 @@ func (c *Cluster) checkQuorumHeard(m *Member) {
 		return everHeard && m.ticks-d.heard[id] <= most
 	}
 	if half, heard := minority(m.Config, heardRecently); half != nil {
-		c.broken(QuorumKeepsLeader, m, "still leads term %d, but of the voters %v, only %d have responded in the last %d ticks; "+
+		c.broken(simrule.QuorumKeepsLeader, m, "still leads term %d, but of the voters %v, only %d have responded in the last %d ticks; "+
 			"a leader without a majority must step down", d.term, half, heard, most)
 	}
 }
@@ -124,7 +125,7 @@ func (c *Cluster) checkJointEnds(m *Member) {
 		d.jointTicks = 0
 	}
 	if d.jointTicks > c.Setup.HeartbeatTick+1 {
-		c.broken(JointExits, m, "leads term %d, but for %d ticks has not proposed to leave a joint configuration that should end automatically",
+		c.broken(simrule.JointExits, m, "leads term %d, but for %d ticks has not proposed to leave a joint configuration that should end automatically",
 			s.Term, d.jointTicks)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/simrule"
 )
 
 // With Setup.LateAcks, members acknowledge applied entries every lateAckTicks ticks. A member
@@ -90,7 +91,7 @@ func (c *Cluster) late(m *Member, n uint64) {
 	m.timing.jointTicks = 0
 	now := m.Node.BasicStatus().RaftState
 	if n > 1 && !again && now != was && now != raft.StateLeader {
-		c.broken(LateTicks, m, "gets %d ticks at once (TickN) and changes from a %v to a %v; "+
+		c.broken(simrule.LateTicks, m, "gets %d ticks at once (TickN) and changes from a %v to a %v; "+
 			"delayed ticks must not start an election or depose a leader", n, was, now)
 	}
 	if m.ticks/lateAckTicks != (m.ticks-n)/lateAckTicks {

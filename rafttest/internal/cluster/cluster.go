@@ -19,6 +19,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/marks"
 )
@@ -135,7 +136,7 @@ func (c *Cluster) perform(a *Action) (done bool) {
 	defer func() {
 		if p := recover(); p != nil {
 			done = true
-			c.Fail(&Violation{Rule: NoPanic, Detail: fmt.Sprint(p), Members: []uint64{a.Member}})
+			c.Fail(&Violation{Rule: simrule.NoPanic, Detail: fmt.Sprint(p), Members: []uint64{a.Member}})
 		}
 	}()
 	if !c.act(m, a) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/marks"
 )
@@ -138,7 +139,7 @@ func (c *Cluster) noteEpoch(m *Member, msg *raftpb.Message) {
 	}
 	h := &m.leaderEpoch
 	if h.term == msg.Term && msg.Epoch < h.epoch {
-		c.brokenBy(AnswersFit, m, msg, "knows from leader %d that its Message.Epoch is %d, but accepts a stale message with epoch %d, "+
+		c.brokenBy(simrule.AnswersFit, m, msg, "knows from leader %d that its Message.Epoch is %d, but accepts a stale message with epoch %d, "+
 			"from before it was removed and added again", msg.From, h.epoch, msg.Epoch)
 	}
 	if h.term == msg.Term && h.epoch != msg.Epoch {
@@ -202,7 +203,7 @@ func (c *Cluster) checkReadKey(m *Member, msg *raftpb.Message) {
 		m.keys = map[string]struct{}{}
 	}
 	if _, used := m.keys[key]; used {
-		c.brokenBy(ReadKeysAreNew, m, msg, "reuses the key %x for a second read request, so it could take an old response for the new one", key)
+		c.brokenBy(simrule.ReadKeysAreNew, m, msg, "reuses the key %x for a second read request, so it could take an old response for the new one", key)
 	}
 	m.keys[key] = struct{}{}
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"slices"
 
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/marks"
 )
@@ -12,7 +13,7 @@ func (c *Cluster) checkChange(m *Member, cc raftpb.ConfChangeI, conf *raftpb.Con
 	got := raftpb.DescribeConfState(conf)
 	want := raftpb.DescribeConfState(expectedConfig(m.Config, cc.AsV2()))
 	if got != want {
-		c.broken(ConfigurationSafety, m, "applies the configuration change %s to %s and gets %s, but must get %s",
+		c.broken(simrule.ConfigurationSafety, m, "applies the configuration change %s to %s and gets %s, but must get %s",
 			raftpb.DescribeConfChange(cc), raftpb.DescribeConfState(m.Config), got, want)
 	}
 	for _, id := range m.Config.GetLearners() {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/progress"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/marks"
@@ -183,22 +184,22 @@ func (c *Cluster) reportUnsettled() {
 	case !c.QuorumWithout(nil): // the newest configuration needs members whose disks are lost
 		c.Mark(marks.TooManyDisksLost)
 	case lead == nil:
-		c.Fail(&Violation{Rule: OneLeader, Detail: "no leader is elected, long after all faults have ended"})
+		c.Fail(&Violation{Rule: simrule.OneLeader, Detail: "no leader is elected, long after all faults have ended"})
 	case lead.Config.GetAutoLeave():
-		c.broken(JointExits, lead, "leads, but has not left the joint configuration %s, long after all faults have ended",
+		c.broken(simrule.JointExits, lead, "leads, but has not left the joint configuration %s, long after all faults have ended",
 			raftpb.DescribeConfState(lead.Config))
 	default:
 		for _, m := range c.healthy(lead) {
 			if v := &m.seen.status; v.Lead != lead.ID {
-				c.broken(OneLeader, m, "is a %v with leader %d in term %d, but should follow member %d, the leader of term %d, "+
+				c.broken(simrule.OneLeader, m, "is a %v with leader %d in term %d, but should follow member %d, the leader of term %d, "+
 					"long after all faults have ended", v.RaftState, v.Lead, v.Term, lead.ID, lead.seen.status.Term)
 			}
 			if m.Applied != lead.seen.status.LastIndex {
-				c.broken(Convergence, m, "has applied only up to index %d, but the leader's log ends at index %d, long after all faults have ended",
+				c.broken(simrule.Convergence, m, "has applied only up to index %d, but the leader's log ends at index %d, long after all faults have ended",
 					m.Applied, lead.seen.status.LastIndex)
 			}
 		}
-		c.broken(Convergence, lead, "leads, but has applied only up to index %d of a log that ends at index %d, long after all faults have ended",
+		c.broken(simrule.Convergence, lead, "leads, but has applied only up to index %d of a log that ends at index %d, long after all faults have ended",
 			lead.Applied, lead.seen.status.LastIndex)
 	}
 }
@@ -217,7 +218,7 @@ func (r *Recovery) serve() bool {
 	case !r.C.QuorumWithout(nil): // the newest configuration needs members whose disks are lost
 		r.C.Mark(marks.TooManyDisksLost)
 	default:
-		r.C.Fail(&Violation{Rule: Progress, Detail: "new reads and writes get no response, long after all faults have ended"})
+		r.C.Fail(&Violation{Rule: simrule.Progress, Detail: "new reads and writes get no response, long after all faults have ended"})
 	}
 	return false
 }
@@ -298,7 +299,7 @@ func (c *Cluster) reportNoTransfer(from, to *Member) {
 	if lead := c.Leader(); lead != nil {
 		leader = lead.ID
 	}
-	c.broken(TransfersSucceed, from, "does not complete a leadership transfer to member %d in a healthy cluster: "+
+	c.broken(simrule.TransfersSucceed, from, "does not complete a leadership transfer to member %d in a healthy cluster: "+
 		"it has reported a successful transfer to %s, and %s leads", to.ID, named(from.transferredTo), named(leader))
 }
 
@@ -312,7 +313,7 @@ func named(id uint64) string {
 func (c *Cluster) checkReads(lead *Member) {
 	for _, m := range c.healthy(lead) {
 		if len(m.Reads) > 0 {
-			c.broken(ReadsAreAnswered, m, "has %d reads that got neither an index nor an error, long after all faults have ended", len(m.Reads))
+			c.broken(simrule.ReadsAreAnswered, m, "has %d reads that got neither an index nor an error, long after all faults have ended", len(m.Reads))
 		}
 	}
 }
@@ -330,7 +331,7 @@ func (c *Cluster) checkReplicates(lead *Member) {
 	}
 	lead.Node.WithProgress(func(pr raft.PeerStatus) {
 		if pr.ID != lead.ID && c.Member(pr.ID).Healthy() && pr.State != progress.Replicate {
-			c.broken(Convergence, lead, "leads an idle, healthy cluster, but has not resumed normal replication to member %d, "+
+			c.broken(simrule.Convergence, lead, "leads an idle, healthy cluster, but has not resumed normal replication to member %d, "+
 				"whose progress is in state %v", pr.ID, pr.State).with(pr.ID)
 		}
 	})
@@ -339,7 +340,7 @@ func (c *Cluster) checkReplicates(lead *Member) {
 // checkCalm checks that a cluster kept its leader during calmTime, and sent few messages.
 func (c *Cluster) checkCalm(lead *Member, term, sent uint64) {
 	if now := c.Leader(); now != lead || now.seen.status.Term != term {
-		c.broken(StableTerms, lead, "led term %d in an idle cluster without faults, but then the leader or the term changed", term)
+		c.broken(simrule.StableTerms, lead, "led term %d in an idle cluster without faults, but then the leader or the term changed", term)
 	}
 	ups := 0
 	for _, m := range c.Members {
@@ -349,7 +350,7 @@ func (c *Cluster) checkCalm(lead *Member, term, sent uint64) {
 	}
 	ticks := calmTime * 2 * uint64(c.Setup.ElectionTick)
 	if most := 4 * ticks * uint64(ups+2); sent > most {
-		c.broken(Calm, lead, "leads an idle cluster whose %d members send %d messages in %d ticks; at most %d are expected",
+		c.broken(simrule.Calm, lead, "leads an idle cluster whose %d members send %d messages in %d ticks; at most %d are expected",
 			ups, sent, ticks, most)
 	}
 }
@@ -361,13 +362,13 @@ func (c *Cluster) checkSurvival(lead *Member) {
 		for _, m := range c.healthy(lead) {
 			applied := client < len(m.machine.last) && m.machine.last[client] >= number
 			if number > 0 && !applied {
-				c.broken(AckedWritesSurvive, m, "has lost an acknowledged write: it has not applied command %d of client %d", number, client)
+				c.broken(simrule.AckedWritesSurvive, m, "has lost an acknowledged write: it has not applied command %d of client %d", number, client)
 			}
 		}
 	}
 	for _, m := range c.healthy(lead) {
 		if m.seen.status.RaftState != raft.StateLeader && string(m.machine.snapshot()) != string(lead.machine.snapshot()) {
-			c.broken(StateMachineSafety, m, "has applied the same commands as the leader, member %d, "+
+			c.broken(simrule.StateMachineSafety, m, "has applied the same commands as the leader, member %d, "+
 				"but their state machines return different snapshots: Apply and Snapshot must be deterministic, "+
 				"and Restore must restore the whole state", lead.ID)
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/marks"
 )
@@ -27,11 +28,11 @@ func (c *Cluster) propose(m *Member, data []byte, thisTermOnly bool) {
 		err = m.Node.Propose(data)
 	}
 	if size := uint64(len(data)); limited && err == nil && uncommitted > 0 && uncommitted+size > c.Setup.MaxUncommittedSize {
-		c.broken(Limits, m, "accepts a proposal of %d bytes while %d bytes are uncommitted, which exceeds MaxUncommittedSize (%d)",
+		c.broken(simrule.Limits, m, "accepts a proposal of %d bytes while %d bytes are uncommitted, which exceeds MaxUncommittedSize (%d)",
 			size, uncommitted, c.Setup.MaxUncommittedSize)
 	}
 	if err == nil && target != raft.None {
-		c.broken(TransferHoldsProposals, m, "accepts a proposal during a leadership transfer to member %d; "+
+		c.broken(simrule.TransferHoldsProposals, m, "accepts a proposal during a leadership transfer to member %d; "+
 			"it must refuse proposals until the transfer ends", target)
 	}
 	if err != nil {
@@ -59,7 +60,7 @@ func (c *Cluster) read(m *Member, data []byte) {
 func (c *Cluster) readAnswered(m *Member, rs *raft.ReadState) {
 	i := slices.IndexFunc(m.Reads, func(r read) bool { return r.id == rs.ID })
 	if i < 0 || m.Reads[i].index > 0 {
-		c.failAt(ReadsAreAnsweredOnce, m, fmt.Sprintf("Ready returns a result for read %d, which is not pending: "+
+		c.failAt(simrule.ReadsAreAnsweredOnce, m, fmt.Sprintf("Ready returns a result for read %d, which is not pending: "+
 			"each read must get exactly one result", rs.ID))
 		return
 	}
@@ -71,9 +72,9 @@ func (c *Cluster) readAnswered(m *Member, rs *raft.ReadState) {
 		m.Reads = slices.Delete(m.Reads, i, i+1)
 		return
 	case rs.Index >= uint64(len(c.Truth.committed)) && rs.Index > m.Node.BasicStatus().Commit:
-		c.broken(ReadsAreAnsweredOnce, m, "gives a read the index %d, which is not committed, so the read may wait forever", rs.Index)
+		c.broken(simrule.ReadsAreAnsweredOnce, m, "gives a read the index %d, which is not committed, so the read may wait forever", rs.Index)
 	case rs.Index < r.floor:
-		c.failAt(ReadsAreFresh, m, fmt.Sprintf("stale read: a read got index %d, but entries up to index %d were committed before it was requested",
+		c.failAt(simrule.ReadsAreFresh, m, fmt.Sprintf("stale read: a read got index %d, but entries up to index %d were committed before it was requested",
 			rs.Index, r.floor)).at(m, r.floor)
 	}
 	if r.floor > 0 {
@@ -161,7 +162,7 @@ func (c *Cluster) applySnapshot(m *Member, s *raftpb.Snapshot) {
 	meta := s.GetMetadata()
 	c.checkSnapshot(m, s)
 	if err := m.machine.restore(s.GetData()); err != nil {
-		c.broken(StateMachineSafety, m, "cannot restore its state machine from the snapshot at index %d: %v", meta.GetIndex(), err)
+		c.broken(simrule.StateMachineSafety, m, "cannot restore its state machine from the snapshot at index %d: %v", meta.GetIndex(), err)
 	}
 	m.Applied = meta.GetIndex()
 	m.Config = meta.GetConfState()
@@ -187,12 +188,12 @@ func (c *Cluster) applyEntry(m *Member, e *raftpb.Entry) {
 func (c *Cluster) applyChange(m *Member, e *raftpb.Entry) {
 	cc, err := raftpb.DecodeConfChange(e)
 	if err != nil {
-		c.broken(ConfigurationSafety, m, "cannot decode the committed configuration change at index %d: %v", e.GetIndex(), err)
+		c.broken(simrule.ConfigurationSafety, m, "cannot decode the committed configuration change at index %d: %v", e.GetIndex(), err)
 		return
 	}
 	conf, err := m.Node.ApplyConfChange(cc)
 	if err != nil {
-		c.broken(ConfigurationSafety, m, "cannot apply the committed configuration change at index %d: %v", e.GetIndex(), err)
+		c.broken(simrule.ConfigurationSafety, m, "cannot apply the committed configuration change at index %d: %v", e.GetIndex(), err)
 		return
 	}
 	c.checkChange(m, cc, conf)

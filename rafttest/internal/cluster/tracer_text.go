@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/advice"
+	"github.com/raft/raft/internal/cli/advice"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/trace"
 )

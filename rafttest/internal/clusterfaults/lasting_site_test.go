@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/replica"
 )

@@ -4,7 +4,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/raft/raft/internal/testing/calltable"
+	"github.com/raft/raft/internal/replica/sim/calltable"
 	"github.com/raft/raft/replica"
 )
 

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest/internal/cluster"
 	"github.com/raft/raft/rafttest/internal/simtest"
@@ -57,7 +58,7 @@ func TestLeaseBreaksWithTooMuchDrift(t *testing.T) {
 	m.Budget = Budget{Terms: 3, Timeouts: 1}
 	e := explore(t, m)
 	require.NotNil(t, e.Violation, "%v", e)
-	assert.Equal(t, cluster.LeaseExclusivity, e.Violation.Rule)
+	assert.Equal(t, simrule.LeaseExclusivity, e.Violation.Rule)
 	out, err := e.Schedule.Replay()
 	require.NoError(t, err)
 	require.NotNil(t, out.Violation)
@@ -282,10 +283,10 @@ func TestExploreFindsBrokenStateMachine(t *testing.T) {
 	m.Setup.NewStateMachine = simtest.NewTouchy
 	e := explore(t, m)
 	require.NotNil(t, e.Violation, "%v", e)
-	assert.Equal(t, cluster.NoPanic, e.Violation.Rule)
+	assert.Equal(t, simrule.NoPanic, e.Violation.Rule)
 	out, err := e.Schedule.Replay()
 	require.NoError(t, err)
 	require.NotNil(t, out.Violation, "%v", e)
-	require.Equal(t, cluster.NoPanic, out.Violation.Rule)
+	require.Equal(t, simrule.NoPanic, out.Violation.Rule)
 	require.Equal(t, len(e.Schedule.Actions), out.Done)
 }

@@ -51,7 +51,7 @@ import (
 	"time"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/rafttest/internal/cluster"
 	"github.com/raft/raft/rafttest/internal/rule"

@@ -58,7 +58,7 @@ var (
 	majorVersion = regexp.MustCompile(`/v\d+\.`)
 	// plumbing matches the functions that only wait on behalf of their callers.
 	plumbing = regexp.MustCompile(`^(panic$|(runtime|sync|time|internal|context|io|bufio|net|os|syscall|testing)[./])|` +
-		`/rafttest/internal/(memnet|watch|program)\.|/raft/internal/notify\.|/raft\.\(\*Node\)\.(wait|call|post)$`)
+		`/rafttest/internal/(memnet|watch|program)\.|/raft/internal/sys/notify\.|/raft\.\(\*Node\)\.(wait|call|post)$`)
 	// library matches the other functions that the program's author has not written.
 	library = regexp.MustCompile(`^(bytes|cmp|compress|container|crypto|encoding|errors|fmt|hash|iter|log|maps|math|reflect|slices|sort|` +
 		`strconv|strings|unicode|vendor|google\.golang\.org)[./]|` +

@@ -1,6 +1,9 @@
 package schedule
 
-import "github.com/raft/raft/rafttest/internal/cluster"
+import (
+	"github.com/raft/raft/internal/testing/simrule"
+	"github.com/raft/raft/rafttest/internal/cluster"
+)
 
 type player struct {
 	s   *Schedule
@@ -22,7 +25,7 @@ func (s *Schedule) player() (*player, error) {
 	}
 	// A cluster normally checks the invariants only from time to time, and a short schedule could
 	// end before the next check. So if the schedule breaks an invariant, check after every action.
-	c, err := cluster.NewCluster(&setup, s.Rule == cluster.Invariants)
+	c, err := cluster.NewCluster(&setup, s.Rule == simrule.Invariants)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +55,7 @@ func (p *player) play() Outcome {
 	if p.s.Fair && p.c.Violation == nil {
 		p.brokenIn = newEnding(p).run(p.lastPhase)
 	}
-	if p.s.Rule == cluster.Linearizability && p.c.Violation == nil {
+	if p.s.Rule == simrule.Linearizability && p.c.Violation == nil {
 		p.c.CheckHistory(&p.workload().Model)
 	}
 	if p.c.Violation != cluster.Interrupted {

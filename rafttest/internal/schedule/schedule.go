@@ -8,6 +8,7 @@ package schedule
 import (
 	"strconv"
 
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/rafttest/internal/cluster"
 	"github.com/raft/raft/rafttest/trace"
 )
@@ -23,7 +24,7 @@ type Schedule struct {
 	// members do not form a quorum, the cluster need not recover.
 	Impaired []Impaired
 	// Rule is the rule that the schedule breaks, or "".
-	Rule cluster.Rule
+	Rule simrule.Rule
 	// Workload makes the clients' requests in the final check of a fair schedule, and says which
 	// answers are right. nil means that clients write and read a few keys.
 	Workload *cluster.Workload

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/cluster"
 )
@@ -117,7 +118,7 @@ const (
 // The reason is that changed ticks can make the clocks drift further apart than leases allow. With
 // such drift, even a correct library could break the rule.
 func (s *Schedule) relyOnClocks() clockCare {
-	aboutReads := s.Rule == cluster.LeaseExclusivity || s.Rule == cluster.ReadsAreFresh || s.Rule == cluster.Linearizability
+	aboutReads := s.Rule == simrule.LeaseExclusivity || s.Rule == simrule.ReadsAreFresh || s.Rule == simrule.Linearizability
 	if s.Setup.LeaseReads && aboutReads {
 		return recordedTime
 	}

@@ -8,7 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/raft/raft/internal/textfile"
+	"github.com/raft/raft/internal/sys/textfile"
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/rafttest/internal/cluster"
 )
 
@@ -35,7 +36,7 @@ func (s *Schedule) settings() []cluster.Setting {
 	return append([]cluster.Setting{
 		{Name: "breaks", Show: func() string { return quoteUnlessEmpty(string(s.Rule)) }, Read: func(v string) error {
 			rule, err := strconv.Unquote(v)
-			s.Rule = cluster.Rule(rule)
+			s.Rule = simrule.Rule(rule)
 			return err
 		}},
 		cluster.FlagOf("fair", &s.Fair), {

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/saved"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/internal/testing/simrule"
 )
 
 func parse(t *testing.T, text string) *Schedule {
@@ -74,7 +74,7 @@ func FuzzParse(f *testing.F) {
 		}
 		out, err := again.Replay()
 		if err == nil && out.Violation != nil {
-			require.NotEqual(t, cluster.NoPanic, out.Violation.Rule, "%v: %s", out.Violation, again)
+			require.NotEqual(t, simrule.NoPanic, out.Violation.Rule, "%v: %s", out.Violation, again)
 		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/rafttest/internal/cluster"
 	"github.com/raft/raft/rafttest/internal/marks"
 	"github.com/raft/raft/rafttest/trace"
@@ -46,7 +47,7 @@ func (s *simulation) stayWithHangingReads() {
 	goal := lead.Status().LastIndex + 1
 	lags := func(id uint64) bool { return s.c.Member(id).Applied < goal }
 	if !s.Wait(hangBound, func() bool { return !slices.ContainsFunc(lagging, lags) }) {
-		s.c.Fail(&cluster.Violation{Rule: cluster.Progress, Members: []uint64{lead.ID},
+		s.c.Fail(&cluster.Violation{Rule: simrule.Progress, Members: []uint64{lead.ID},
 			Detail: fmt.Sprintf("members %v do not all apply index %d while the disk reads of the leader, member %d, hang; "+
 				"the cluster must still commit", lagging, goal, lead.ID)})
 	} else if len(lead.Fetches) > 0 {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/rafttest/internal/cluster"
 	"github.com/raft/raft/rafttest/internal/schedule"
 )
@@ -89,7 +90,7 @@ func (from origin) similar(ctx context.Context, s *schedule.Schedule, n uint64, 
 	prepare := func() (*simulation, error) {
 		sim, err := newSimulation(o)
 		if err == nil { // most runs end without checking the recovery
-			sim.skipRecovery = n%3 > 0 && !s.Fair && s.Rule != cluster.Linearizability
+			sim.skipRecovery = n%3 > 0 && !s.Fair && s.Rule != simrule.Linearizability
 		}
 		return sim, err
 	}

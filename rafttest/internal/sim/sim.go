@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/cluster"
 	"github.com/raft/raft/rafttest/internal/marks"
@@ -194,7 +195,7 @@ const maxEvents = 2_000_000
 func (s *simulation) runUntil(end uint64) {
 	for s.c.Violation == nil && len(s.queue.events) > 0 && s.queue.events[0].at <= end {
 		if n := s.events - s.roundBegan; n > maxEvents {
-			s.c.Fail(&cluster.Violation{Rule: cluster.Calm,
+			s.c.Fail(&cluster.Violation{Rule: simrule.Calm,
 				Detail: "message storm: messages seem to cause new messages forever, with " + itoa(n) + " events in one round"})
 			return
 		}

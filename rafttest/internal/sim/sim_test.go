@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/cluster"
@@ -251,11 +252,11 @@ func TestSimilarRunBreaksTheSameRule(t *testing.T) {
 	s, err := newSimulation(Options{Seed: 1, Duration: time.Second, NewStateMachine: simtest.NewTouchy})
 	require.NoError(t, err)
 	_, schedule := s.capture()
-	require.Equal(t, cluster.NoPanic, schedule.Rule)
+	require.Equal(t, simrule.NoPanic, schedule.Rule)
 	actions := 0
 	similar := s.origin().similar(t.Context(), schedule, 1, false, func(n int) { actions += n })
 	require.NotNil(t, similar)
-	require.Equal(t, cluster.NoPanic, similar.Rule)
+	require.Equal(t, simrule.NoPanic, similar.Rule)
 	require.NotNil(t, similar.Setup.NewStateMachine)
 	require.Positive(t, actions)
 }

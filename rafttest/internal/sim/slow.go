@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/rafttest/internal/cluster"
 	"github.com/raft/raft/rafttest/internal/marks"
 	"github.com/raft/raft/rafttest/trace"
@@ -33,7 +34,7 @@ func (s *simulation) stayOnSlowDisks() {
 	s.runUntil(s.c.Now + slowServiceTime*s.slowWrite)
 	s.Silence()
 	if s.c.Leader() != lead || lead.Status().Term != term {
-		s.c.Fail(&cluster.Violation{Rule: cluster.StableTerms, Members: []uint64{lead.ID},
+		s.c.Fail(&cluster.Violation{Rule: simrule.StableTerms, Members: []uint64{lead.ID},
 			Detail: fmt.Sprintf("the leader of term %d is deposed without any fault but slow disks (each write takes %v); it must stay the leader",
 				term, length)})
 	}
@@ -58,7 +59,7 @@ func (s *simulation) stayOnSlowDisks() {
 	if elected {
 		s.c.Mark(marks.ElectedOnSlowDisks)
 	} else {
-		s.c.Fail(&cluster.Violation{Rule: cluster.OneLeader,
+		s.c.Fail(&cluster.Violation{Rule: simrule.OneLeader,
 			Detail: fmt.Sprintf("no member becomes leader and commits an entry on slow disks (each write takes %v); "+
 				"slow disks must not prevent an election", length)})
 	}

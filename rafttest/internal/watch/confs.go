@@ -6,7 +6,7 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/raft/raft/internal/confchange"
+	"github.com/raft/raft/internal/core/confchange"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/rule"
 )

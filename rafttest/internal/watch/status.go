@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/confchange"
+	"github.com/raft/raft/internal/core/confchange"
 	"github.com/raft/raft/raftpb"
 )
 

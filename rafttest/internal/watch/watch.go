@@ -26,7 +26,7 @@ import (
 	"sync"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/corehooks"
+	"github.com/raft/raft/internal/core/corehooks"
 	"github.com/raft/raft/rafttest/internal/rule"
 )
 

@@ -3,7 +3,7 @@ package watch
 import (
 	"sort"
 
-	"github.com/raft/raft/internal/corehooks"
+	"github.com/raft/raft/internal/core/corehooks"
 	"github.com/raft/raft/raftpb"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/cli"
-	"github.com/raft/raft/internal/cmdline"
+	"github.com/raft/raft/internal/cli/cmdline"
 	"github.com/raft/raft/raftsql/archive"
 	"github.com/raft/raft/raftsql/internal/history"
 	"github.com/raft/raft/raftsql/tools/s3"

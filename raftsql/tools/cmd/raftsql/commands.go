@@ -4,7 +4,7 @@ import (
 	"flag"
 
 	"github.com/raft/raft/internal/cli"
-	"github.com/raft/raft/internal/remote"
+	"github.com/raft/raft/internal/cli/remote"
 )
 
 var commands = []*cli.Command[*session]{

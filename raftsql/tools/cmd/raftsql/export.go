@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raft/raft/internal/advice"
 	"github.com/raft/raft/internal/cli"
+	"github.com/raft/raft/internal/cli/advice"
 	"github.com/raft/raft/raftsql/internal/export"
 	"github.com/raft/raft/raftsql/internal/pages"
 )

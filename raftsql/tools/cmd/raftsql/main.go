@@ -9,7 +9,7 @@ import (
 	"os"
 
 	"github.com/raft/raft/internal/cli"
-	"github.com/raft/raft/internal/remote"
+	"github.com/raft/raft/internal/cli/remote"
 )
 
 func main() {

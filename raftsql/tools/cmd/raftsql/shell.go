@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/cli"
-	"github.com/raft/raft/internal/cmdline"
-	"github.com/raft/raft/internal/remote"
-	"github.com/raft/raft/internal/textfile"
+	"github.com/raft/raft/internal/cli/cmdline"
+	"github.com/raft/raft/internal/cli/remote"
+	"github.com/raft/raft/internal/sys/textfile"
 	"github.com/raft/raft/raftsql/internal/shell"
 	"github.com/raft/raft/replica/admin"
 )

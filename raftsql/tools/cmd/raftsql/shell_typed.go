@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"github.com/raft/raft/internal/cli"
-	"github.com/raft/raft/internal/cmdline"
+	"github.com/raft/raft/internal/cli/cmdline"
 	"github.com/raft/raft/raftsql/internal/driver"
 	"github.com/raft/raft/raftsql/internal/shell"
 )

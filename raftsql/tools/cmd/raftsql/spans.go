@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/raft/raft/internal/advice"
+	"github.com/raft/raft/internal/cli/advice"
 	"github.com/raft/raft/raftsql/internal/history"
 )
 

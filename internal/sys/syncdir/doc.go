@@ -1,0 +1,2 @@
+// Package syncdir makes the names in a directory durable, as each system requires.
+package syncdir
