@@ -7,7 +7,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/raft/raft/internal/testing/simrule"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/explore"
 	"github.com/raft/raft/rafttest/internal/marks"
 	"github.com/raft/raft/rafttest/internal/schedule"
@@ -60,11 +60,11 @@ import (
 //
 //	// NewStateMachine creates a state machine; nil means a map from keys to values.
 //	NewStateMachine func() StateMachine
-type Setup = cluster.Setup
+type Setup = coresim.Setup
 
 // OptionError reports an invalid simulation option. Field names the option, and Reason says why it is
 // invalid.
-type OptionError = cluster.OptionError
+type OptionError = coresim.OptionError
 
 // StateMachine is a user's deterministic state machine. Each start of a member creates a new one.
 // The simulator filters duplicate commands before Apply.
@@ -73,7 +73,7 @@ type OptionError = cluster.OptionError
 //	Query(query []byte) (response []byte)    serves a read, and does not change the state
 //	Snapshot() []byte                        returns the whole state; equal states give equal bytes
 //	Restore(snapshot []byte) error           replaces the state with that of a snapshot
-type StateMachine = cluster.StateMachine
+type StateMachine = coresim.StateMachine
 
 // Workload describes the requests that simulated clients send, and how the responses are checked for
 // linearizability. A "question" is a read-only query. Package rand below is math/rand/v2.
@@ -89,15 +89,15 @@ type StateMachine = cluster.StateMachine
 //	// []byte, which is []byte(nil) if the outcome of the operation is unknown. If Step is nil, the history is not
 //	// checked. RegisterModel is the model of a map from keys to values.
 //	Model porcupine.Model
-type Workload = cluster.Workload
+type Workload = coresim.Workload
 
 // Operation is an input of a Workload's Model. If Read is set, Data is a read-only query for
 // StateMachine.Query, otherwise a command for Apply.
-type Operation = cluster.Operation
+type Operation = coresim.Operation
 
 // RegisterModel returns the porcupine model of the default state machine, a
 // map from keys to values.
-func RegisterModel() porcupine.Model { return cluster.RegisterModel() }
+func RegisterModel() porcupine.Model { return coresim.RegisterModel() }
 
 // Marks holds coverage counters for simulated runs. The simulator has a built-in list of named
 // situations that a test should reach, such as "a leader stepped down" or "a disk was lost", and Marks
@@ -165,7 +165,7 @@ type GoTest = schedule.GoTest
 //   - Message selects the message that is delivered or lost.
 //
 // [ActionKind] explains each kind.
-type Action = cluster.Action
+type Action = coresim.Action
 
 // Selector identifies the in-flight message that an [Action] delivers, drops or duplicates. It matches
 // by contents, so that a replay still finds the message after other actions were removed to shorten the
@@ -174,14 +174,14 @@ type Action = cluster.Action
 // Type, From, To, Term, Index, LogTerm, Commit, Reject and Context are as in a raftpb.Message.
 // Entries is the number of entries. Digest distinguishes messages whose other fields are equal; a
 // Digest of 0 matches every message.
-type Selector = cluster.Selector
+type Selector = coresim.Selector
 
 // ActionKind says what an action does. String returns its name in a Schedule.
-type ActionKind = cluster.ActionKind
+type ActionKind = coresim.ActionKind
 
 // Violation describes a broken Rule. Detail says which values broke it. Members and Cells identify the
 // members and log entries involved. A Violation is an error.
-type Violation = cluster.Violation
+type Violation = coresim.Violation
 
 // Cell identifies a log entry: an Index in the log of a Member.
 type Cell = trace.Cell

@@ -58,9 +58,9 @@ func TestAliasesQuoteTheirFields(t *testing.T) {
 		}
 		return source
 	}
-	qualifier := regexp.MustCompile(`\b(?:cluster|marks)\.([A-Z])`)
+	qualifier := regexp.MustCompile(`\b(?:coresim|marks)\.([A-Z])`)
 	unexported := regexp.MustCompile(`\n\n\t// [a-z]`) // the comment of the first such field
-	for typ, pkg := range map[string]string{"Setup": "cluster", "Workload": "cluster", "Model": "explore", "Budget": "explore"} {
+	for typ, pkg := range map[string]string{"Setup": "coresim", "Workload": "coresim", "Model": "explore", "Budget": "explore"} {
 		_, fields, found := strings.Cut(read(filepath.Join("internal", pkg, "*.go")), "type "+typ+" struct {")
 		require.True(t, found, typ)
 		fields, _, _ = strings.Cut(fields, "\n}")
@@ -84,7 +84,7 @@ func TestConstantsQuoteTheirComments(t *testing.T) {
 		return found
 	}
 	assert.Equal(t, comments("../internal/testing/simrule/simrule.go"), comments("rules.go"))
-	assert.Subset(t, comments("internal/cluster/action.go"), comments("actions.go"))
+	assert.Subset(t, comments("internal/coresim/action.go"), comments("actions.go"))
 }
 
 // membersOf returns the names of the fields and methods of a type.

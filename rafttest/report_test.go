@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/tier"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/schedule"
 	"github.com/raft/raft/rafttest/internal/simtest"
 )
@@ -67,7 +67,7 @@ func TestReportOfUnrepeatableFailure(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			commands := 0
 			o := Options{Duration: time.Second, NewStateMachine: func() StateMachine {
-				return moody{cluster.NewRegisters(), func() bool { commands++; return panics(commands) }}
+				return moody{coresim.NewRegisters(), func() bool { commands++; return panics(commands) }}
 			}}
 			text := check(t, run, o, 100, t.TempDir(), GoTest{})
 			assert.Contains(t, text, `violation of rule "no panic": a mood`)

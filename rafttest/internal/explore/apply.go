@@ -4,12 +4,12 @@ import (
 	"slices"
 
 	"github.com/raft/raft/raftpb"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 )
 
 // make performs move m in state n, and stores the new state in *to. It returns whether the state
 // has changed, and the broken rule, if any.
-func (w *worker) make(n *node, m *move, to *node) (changed bool, v *cluster.Violation) {
+func (w *worker) make(n *node, m *move, to *node) (changed bool, v *coresim.Violation) {
 	*to = *n
 	w.room = w.room[:0]
 	w.spend(to, m.spends, 1)
@@ -22,7 +22,7 @@ func (w *worker) make(n *node, m *move, to *node) (changed bool, v *cluster.Viol
 	if o.violation != nil {
 		return false, o.violation
 	}
-	countsIfIdle := m.kind == cluster.ActDeliver || m.kind == cluster.ActRestart
+	countsIfIdle := m.kind == coresim.ActDeliver || m.kind == coresim.ActRestart
 	if o.impossible || (o.idle && !countsIfIdle) {
 		return false, nil
 	}
@@ -51,7 +51,7 @@ func (w *worker) make(n *node, m *move, to *node) (changed bool, v *cluster.Viol
 		}
 		w.push(to, link, id)
 	}
-	if m.kind == cluster.ActTick && w.model.Ticks > 0 {
+	if m.kind == coresim.ActTick && w.model.Ticks > 0 {
 		w.ticked(to, m.member)
 	}
 	w.absorb(to)
@@ -59,21 +59,21 @@ func (w *worker) make(n *node, m *move, to *node) (changed bool, v *cluster.Viol
 }
 
 func (w *worker) isTimeoutOrPreVote(m *move) bool {
-	if m.kind == cluster.ActDeliver {
+	if m.kind == coresim.ActDeliver {
 		return w.messages.at(m.message).Type == raftpb.MsgPreVote
 	}
-	return m.kind == cluster.ActTimeout
+	return m.kind == coresim.ActTimeout
 }
 
 // lose removes messages from n's links: those lost before the move m, and the one that m delivers.
 func (w *worker) lose(n *node, m *move) {
 	switch {
-	case m.kind == cluster.ActTick && m.drops > 0:
+	case m.kind == coresim.ActTick && m.drops > 0:
 		for i := range w.size {
 			n.links[linkNumber(uint64(m.member), uint64(i+1))] = nil
 			n.links[linkNumber(uint64(i+1), uint64(m.member))] = nil
 		}
-	case m.kind == cluster.ActDeliver:
+	case m.kind == coresim.ActDeliver:
 		n.links[m.link] = n.links[m.link][m.drops:]
 		w.take(n, int(m.link), int(m.place-m.drops))
 	}
@@ -105,7 +105,7 @@ func (w *worker) absorb(n *node) {
 	for link := range n.links {
 		for place := 0; place < len(n.links[link]); {
 			m := move{
-				kind: cluster.ActDeliver, member: uint8(link%maxExplored + 1), link: uint8(link), place: uint8(place),
+				kind: coresim.ActDeliver, member: uint8(link%maxExplored + 1), link: uint8(link), place: uint8(place),
 				message: n.links[link][place],
 			}
 			if !w.idle(n, &m) {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/schedule"
 )
 
@@ -25,7 +25,7 @@ func (x *explorer) explain(b *broken, e *Exploration) {
 			break
 		}
 		w.absorbed = func(m *move) {
-			c.Do(queueOf(c, m.link)[m.place].Action(cluster.ActDeliver))
+			c.Do(queueOf(c, m.link)[m.place].Action(coresim.ActDeliver))
 		}
 		w.make(&n, m, &to)
 		n, w.room = to, nil // n points into w.room, so the next move must not reuse that memory
@@ -41,11 +41,11 @@ func (x *explorer) explain(b *broken, e *Exploration) {
 
 // schedule returns a schedule that breaks the rule of v. It omits the compactions that
 // explorer.begin has made, if the rule is also broken without them.
-func (x *explorer) schedule(v *cluster.Violation, actions []cluster.Action) *schedule.Schedule {
-	s := &schedule.Schedule{Setup: cluster.Trimmed(x.setup), Actions: actions, Rule: v.Rule}
+func (x *explorer) schedule(v *coresim.Violation, actions []coresim.Action) *schedule.Schedule {
+	s := &schedule.Schedule{Setup: coresim.Trimmed(x.setup), Actions: actions, Rule: v.Rule}
 	short := *s
-	short.Actions = slices.DeleteFunc(slices.Clone(actions), func(a cluster.Action) bool {
-		return a.Kind == cluster.ActCompact && x.model.Budget.Compactions == 0
+	short.Actions = slices.DeleteFunc(slices.Clone(actions), func(a coresim.Action) bool {
+		return a.Kind == coresim.ActCompact && x.model.Budget.Compactions == 0
 	})
 	if schedule.Fails(&short, nil) {
 		return &short
@@ -54,18 +54,18 @@ func (x *explorer) schedule(v *cluster.Violation, actions []cluster.Action) *sch
 }
 
 // retrace repeats the move m in the cluster c, which records its actions. n is the state before m.
-func (x *explorer) retrace(c *cluster.Cluster, n *node, m *move) {
+func (x *explorer) retrace(c *coresim.Cluster, n *node, m *move) {
 	if m.drops > 0 {
 		for _, p := range lost(c, m) {
-			c.Do(p.Action(cluster.ActDrop))
+			c.Do(p.Action(coresim.ActDrop))
 		}
 	}
-	var p *cluster.Packet
-	if m.kind == cluster.ActDeliver {
+	var p *coresim.Packet
+	if m.kind == coresim.ActDeliver {
 		p = queueOf(c, m.link)[m.place-m.drops]
 	}
 	if m.duplicated {
-		c.Do(p.Action(cluster.ActDuplicate))
+		c.Do(p.Action(coresim.ActDuplicate))
 	}
 	if m.crashBefore > 0 {
 		x.crashNow(c, m)
@@ -74,21 +74,21 @@ func (x *explorer) retrace(c *cluster.Cluster, n *node, m *move) {
 }
 
 // lost returns the messages that are lost before a move.
-func lost(c *cluster.Cluster, m *move) []*cluster.Packet {
-	if m.kind == cluster.ActDeliver {
+func lost(c *coresim.Cluster, m *move) []*coresim.Packet {
+	if m.kind == coresim.ActDeliver {
 		return queueOf(c, m.link)[:m.drops]
 	}
 	return inFlight(c, func(from, to uint64) bool { return from == uint64(m.member) || to == uint64(m.member) })
 }
 
-func queueOf(c *cluster.Cluster, link uint8) []*cluster.Packet {
+func queueOf(c *coresim.Cluster, link uint8) []*coresim.Packet {
 	return inFlight(c, func(from, to uint64) bool { return linkNumber(from, to) == int(link) })
 }
 
 // inFlight returns the messages on the links for which on(from, to) is true, oldest first.
-func inFlight(c *cluster.Cluster, on func(from, to uint64) bool) []*cluster.Packet {
-	all := slices.DeleteFunc(slices.Clone(c.InFlight), func(p *cluster.Packet) bool { return !on(p.Sender, p.Message.GetTo()) })
-	slices.SortFunc(all, cluster.ByNumber)
+func inFlight(c *coresim.Cluster, on func(from, to uint64) bool) []*coresim.Packet {
+	all := slices.DeleteFunc(slices.Clone(c.InFlight), func(p *coresim.Packet) bool { return !on(p.Sender, p.Message.GetTo()) })
+	slices.SortFunc(all, coresim.ByNumber)
 	return all
 }
 

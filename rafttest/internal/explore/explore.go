@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/raftpb"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/marks"
 	"github.com/raft/raft/rafttest/internal/schedule"
 )
@@ -77,7 +77,7 @@ type Model struct {
 	// Name is a short name, and About describes the model in one line.
 	Name, About string
 	// Setup is the cluster at the beginning. All its timeouts are fixed.
-	Setup cluster.Setup
+	Setup coresim.Setup
 	// Joiners is the number of additional members, with empty disks and in no configuration.
 	Joiners int
 	// Leader: member 1 leads at the beginning, and all others follow it.
@@ -109,7 +109,7 @@ type Model struct {
 	// large, unless it is zero, is the Budget in LargeModels.
 	large Budget
 	// Members may call these hooks, hookCalls times in all.
-	hooks     []cluster.ActionKind
+	hooks     []coresim.ActionKind
 	hookCalls int
 	// forgetful allows check-quorum without Ticks. A follower that is asked for a vote may first forget its leader,
 	// as it would after a silence.
@@ -135,7 +135,7 @@ type Exploration struct {
 	Marks *marks.Marks
 
 	// Violation is a broken rule, or nil. Schedule leads to it by the smallest number of moves.
-	Violation *cluster.Violation
+	Violation *coresim.Violation
 	Schedule  *schedule.Schedule
 }
 

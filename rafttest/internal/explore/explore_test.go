@@ -13,7 +13,7 @@ import (
 	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/internal/testing/tier"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/simtest"
 )
 
@@ -149,7 +149,7 @@ func tinyModels(t *testing.T) []Model {
 func (m move) renamed(name *naming, there *node) move {
 	m.member = uint8(name.of(uint64(m.member)))
 	m.target = uint8(name.of(uint64(m.target)))
-	if m.kind == cluster.ActDeliver {
+	if m.kind == coresim.ActDeliver {
 		from := name.of(uint64(m.link/maxExplored) + 1)
 		m.link = uint8(linkNumber(from, uint64(m.member)))
 		m.message = there.links[m.link][m.place]

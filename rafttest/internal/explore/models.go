@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft/raftpb"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 )
 
 // Models implements rafttest.Models.
@@ -87,30 +87,30 @@ func generalModels() []Model {
 	}
 }
 
-func withPreVotes(members int) cluster.Setup {
-	return cluster.Setup{Members: members, ElectionTick: 2, HeartbeatTick: 1, DisableCheckQuorum: true}
+func withPreVotes(members int) coresim.Setup {
+	return coresim.Setup{Members: members, ElectionTick: 2, HeartbeatTick: 1, DisableCheckQuorum: true}
 }
 
-func plain(members int) cluster.Setup {
+func plain(members int) coresim.Setup {
 	s := withPreVotes(members)
 	s.DisablePreVote = true
 	return s
 }
 
-func withPermits(members int) cluster.Setup {
+func withPermits(members int) coresim.Setup {
 	s := plain(members)
 	s.FollowerCommit = true
 	return s
 }
 
-func withFetches(members int) cluster.Setup {
+func withFetches(members int) coresim.Setup {
 	s := plain(members)
 	s.BackgroundFetch = true
 	return s
 }
 
-func withLeases(members int) cluster.Setup {
-	return cluster.Setup{Members: members, ElectionTick: 4, HeartbeatTick: 3, LeaseReads: true, LeaseDriftTicks: 1, DisablePreVote: true}
+func withLeases(members int) coresim.Setup {
+	return coresim.Setup{Members: members, ElectionTick: 4, HeartbeatTick: 3, LeaseReads: true, LeaseDriftTicks: 1, DisablePreVote: true}
 }
 
 func single(t raftpb.ConfChangeType, id uint64) *raftpb.ConfChangeV2 {

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft/raftpb"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 )
 
 // proofModels returns small models for single conditions of docs/develop/proofs.md.
@@ -110,7 +110,7 @@ func changeModels() []Model {
 			Setup:     plain(3),
 			Leader:    true,
 			SlowApply: true,
-			opening:   []scene{changes(1, remove(2)).without(3), does(1, cluster.ActApply).without(3), does(1, cluster.ActCompact)},
+			opening:   []scene{changes(1, remove(2)).without(3), does(1, coresim.ActApply).without(3), does(1, coresim.ActCompact)},
 			Budget:    Budget{Terms: 3, Timeouts: 1, Heartbeats: 1, Crashes: 1},
 		},
 	}
@@ -138,7 +138,7 @@ func readModels() []Model {
 			Leader:       true,
 			ReadAnywhere: true,
 			SlowApply:    true,
-			opening:      []scene{changes(1, add(5)), does(3, cluster.ActApply), campaigns(3).without(1, 2)},
+			opening:      []scene{changes(1, add(5)), does(3, coresim.ActApply), campaigns(3).without(1, 2)},
 			Budget:       Budget{Terms: 3, Reads: 1},
 		},
 		{
@@ -193,7 +193,7 @@ func diskModels() []Model {
 			Leader:       true,
 			ReadAnywhere: true,
 			SlowWrites:   true,
-			opening:      []scene{proposes(1, 1).without(2, 3), proposes(1, 2).without(2, 3), campaigns(2).without(1), does(2, cluster.ActCompact)},
+			opening:      []scene{proposes(1, 1).without(2, 3), proposes(1, 2).without(2, 3), campaigns(2).without(1), does(2, coresim.ActCompact)},
 			Budget:       Budget{Terms: 3, Heartbeats: 1, Reads: 1},
 		},
 	}
@@ -208,7 +208,7 @@ func fetchModels() []Model {
 			About:   "a late acknowledgement, a compaction or a failure overtakes a fetch",
 			Setup:   withFetches(3),
 			Leader:  true,
-			opening: []scene{proposes(1, 1).delayingFrom(3), about(1, cluster.ActUnreachable, 3), proposes(1, 2)},
+			opening: []scene{proposes(1, 1).delayingFrom(3), about(1, coresim.ActUnreachable, 3), proposes(1, 2)},
 			Budget:  Budget{Terms: 2, Heartbeats: 1, Compactions: 1, Crashes: 1},
 		},
 		{
@@ -217,8 +217,8 @@ func fetchModels() []Model {
 			Setup:  withFetches(3),
 			Leader: true,
 			opening: []scene{
-				proposes(1, 1).without(2, 3), does(1, cluster.ActCrash), does(1, cluster.ActFetched), campaigns(1),
-				about(1, cluster.ActFetch, 3), about(1, cluster.ActFetched, 2).without(2), campaigns(2).hidingCommit(noop, 3),
+				proposes(1, 1).without(2, 3), does(1, coresim.ActCrash), does(1, coresim.ActFetched), campaigns(1),
+				about(1, coresim.ActFetch, 3), about(1, coresim.ActFetched, 2).without(2), campaigns(2).hidingCommit(noop, 3),
 			},
 			Budget: Budget{Terms: 5, Timeouts: 1},
 		},
@@ -237,7 +237,7 @@ func fetchModels() []Model {
 			Setup:  withFetches(3),
 			Leader: true,
 			opening: []scene{
-				proposes(1, 1).without(3), does(1, cluster.ActCompact), does(3, cluster.ActCrash), ticks(1, 1),
+				proposes(1, 1).without(3), does(1, coresim.ActCompact), does(3, coresim.ActCrash), ticks(1, 1),
 			},
 			Budget: Budget{Terms: 2, Heartbeats: 1, Crashes: 1},
 		},

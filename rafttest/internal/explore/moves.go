@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft/raftpb"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 )
 
 // move is a transition from one node to another: something happens to one member.
@@ -14,7 +14,7 @@ import (
 //   - The loss of a message is part of the move that delivers a later message on the same link.
 //   - The crash of a member is part of the move with that member's next action.
 type move struct {
-	kind   cluster.ActionKind
+	kind   coresim.ActionKind
 	spends expense
 	member uint8
 	target uint8
@@ -85,7 +85,7 @@ func (x *explorer) spend(n *node, what expense, times int) {
 func (x *explorer) networkMoves(n *node, link int, to []move) []move {
 	for place, id := range n.links[link] {
 		m := move{
-			kind: cluster.ActDeliver, member: uint8(link%maxExplored + 1), link: uint8(link), place: uint8(place), message: id,
+			kind: coresim.ActDeliver, member: uint8(link%maxExplored + 1), link: uint8(link), place: uint8(place), message: id,
 			drops: uint8(place),
 		}
 		to = x.addIfAllowed(n, to, m)
@@ -104,13 +104,13 @@ func (x *explorer) networkMoves(n *node, link int, to []move) []move {
 
 func (x *explorer) diskMoves(n *node, id uint8, m *facts, to []move) []move {
 	if m.writes > 0 && !n.stalled[id-1] {
-		to = append(to, move{kind: cluster.ActWrite, member: id, n: 1})
+		to = append(to, move{kind: coresim.ActWrite, member: id, n: 1})
 	}
 	if m.batches > 0 {
-		to = append(to, move{kind: cluster.ActApply, member: id})
+		to = append(to, move{kind: coresim.ActApply, member: id})
 	}
 	if m.compactable {
-		to = x.addIfAllowed(n, to, move{kind: cluster.ActCompact, spends: spendCompaction, member: id})
+		to = x.addIfAllowed(n, to, move{kind: coresim.ActCompact, spends: spendCompaction, member: id})
 	}
 	return to
 }
@@ -118,7 +118,7 @@ func (x *explorer) diskMoves(n *node, id uint8, m *facts, to []move) []move {
 // timeMoves appends the moves in which time passes. If Model.Ticks is 0, such a move is a whole
 // election timeout for a follower, and one heartbeat for a leader.
 func (x *explorer) timeMoves(n *node, id uint8, m *facts, to []move) []move {
-	tick := move{kind: cluster.ActTick, member: id, n: 1}
+	tick := move{kind: coresim.ActTick, member: id, n: 1}
 	switch {
 	case x.model.Ticks > 0:
 		if int(n.used[spendTick]) < x.model.Ticks && int(n.ahead[id-1]) < x.model.Drift {
@@ -131,7 +131,7 @@ func (x *explorer) timeMoves(n *node, id uint8, m *facts, to []move) []move {
 			to = x.addIfAllowed(n, to, tick)
 		}
 	case m.term < uint64(x.model.Budget.Terms):
-		to = x.addIfAllowed(n, to, move{kind: cluster.ActTimeout, spends: spendTimeout, member: id})
+		to = x.addIfAllowed(n, to, move{kind: coresim.ActTimeout, spends: spendTimeout, member: id})
 	}
 	return to
 }
@@ -154,26 +154,26 @@ func (x *explorer) heartbeatHelps(n *node, id uint8, lead *facts) (helps bool, l
 
 func (x *explorer) requests(n *node, id uint8, m *facts, to []move) []move {
 	if m.leads || x.model.ReadAnywhere {
-		to = x.addIfAllowed(n, to, move{kind: cluster.ActRead, spends: spendRead, member: id})
+		to = x.addIfAllowed(n, to, move{kind: coresim.ActRead, spends: spendRead, member: id})
 	}
 	if m.leads || x.setup.FollowerCommit {
-		to = x.addIfAllowed(n, to, move{kind: cluster.ActPropose, spends: spendProposal, member: id})
+		to = x.addIfAllowed(n, to, move{kind: coresim.ActPropose, spends: spendProposal, member: id})
 	}
 	if !m.leads {
 		return to
 	}
 	for k := range x.model.Changes {
-		to = x.addIfAllowed(n, to, move{kind: cluster.ActChange, spends: spendChange, member: id, n: uint16(k)})
+		to = x.addIfAllowed(n, to, move{kind: coresim.ActChange, spends: spendChange, member: id, n: uint16(k)})
 	}
 	for i := range x.size {
 		target := uint8(i + 1)
 		if target != id && m.members&(1<<i) != 0 {
-			to = x.addIfAllowed(n, to, move{kind: cluster.ActTransfer, spends: spendTransfer, member: id, target: target})
+			to = x.addIfAllowed(n, to, move{kind: coresim.ActTransfer, spends: spendTransfer, member: id, target: target})
 		}
 		if m.snapshotPending&(1<<i) != 0 && !x.flies(n, id, target, raftpb.MsgSnap) {
 			to = append(to,
-				move{kind: cluster.ActSnapshotDone, member: id, target: target},
-				move{kind: cluster.ActSnapshotFailed, member: id, target: target})
+				move{kind: coresim.ActSnapshotDone, member: id, target: target},
+				move{kind: coresim.ActSnapshotFailed, member: id, target: target})
 		}
 	}
 	return to
@@ -194,14 +194,14 @@ func (x *explorer) flies(n *node, from, to uint8, types ...raftpb.MessageType) b
 func (x *explorer) addCrashesBefore(n *node, to []move, from int) []move {
 	var busy [maxExplored]bool
 	for _, m := range to[from:] {
-		if m.kind != cluster.ActWrite && m.kind != cluster.ActApply {
+		if m.kind != coresim.ActWrite && m.kind != coresim.ActApply {
 			busy[m.member-1] = true
 			to = x.crash(n, to, m)
 		}
 	}
 	for i := range x.size {
 		if !busy[i] && x.members.at(n.members[i]).facts.up {
-			to = x.crash(n, to, move{kind: cluster.ActRestart, member: uint8(i + 1)})
+			to = x.crash(n, to, move{kind: coresim.ActRestart, member: uint8(i + 1)})
 		}
 	}
 	return to
@@ -264,7 +264,7 @@ func (x *explorer) addCrashesAfter(n *node, to []move, from int) []move {
 // unitsOf returns an upper bound on how many snapshots, entries and hard states a move writes.
 func (x *explorer) unitsOf(m *move) int {
 	const most = 2 // a snapshot or one entry, and the hard state
-	if m.kind == cluster.ActDeliver {
+	if m.kind == coresim.ActDeliver {
 		return most + len(x.messages.at(m.message).Entries)
 	}
 	return most

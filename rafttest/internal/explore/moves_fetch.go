@@ -1,6 +1,6 @@
 package explore
 
-import "github.com/raft/raft/rafttest/internal/cluster"
+import "github.com/raft/raft/rafttest/internal/coresim"
 
 // fetchMoves lets each open fetch read the disk at any moment, and end at any later one. A fetch
 // may also fail. That counts as a crash, because it stops a member that needs the result.
@@ -12,15 +12,15 @@ func (x *explorer) fetchMoves(n *node, to []move) []move {
 		m := x.members.at(n.members[i]).Member
 		for k := range m.Fetches {
 			if !m.Fetches[k].WasRead() {
-				to = append(to, moveOf(m.FetchAction(cluster.ActFetch, k), free))
+				to = append(to, moveOf(m.FetchAction(coresim.ActFetch, k), free))
 			}
-			to = append(to, moveOf(m.FetchAction(cluster.ActFetched, k), free))
-			to = x.addIfAllowed(n, to, moveOf(m.FetchAction(cluster.ActFetchFailed, k), spendCrash))
+			to = append(to, moveOf(m.FetchAction(coresim.ActFetched, k), free))
+			to = x.addIfAllowed(n, to, moveOf(m.FetchAction(coresim.ActFetchFailed, k), spendCrash))
 		}
 	}
 	return to
 }
 
-func moveOf(a cluster.Action, spends expense) move {
+func moveOf(a coresim.Action, spends expense) move {
 	return move{kind: a.Kind, spends: spends, member: uint8(a.Member), target: uint8(a.Target), n: uint16(a.N)}
 }

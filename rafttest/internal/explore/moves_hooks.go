@@ -2,14 +2,14 @@ package explore
 
 import (
 	"github.com/raft/raft/raftpb"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 )
 
 // hookMoves lets a member call the hooks of the model at any moment. A call without an effect leads to no new state.
 func (x *explorer) hookMoves(n *node, id uint8, to []move) []move {
 	for _, kind := range x.model.hooks {
 		call := move{kind: kind, spends: spendHook, member: id}
-		if kind != cluster.ActPermitAll {
+		if kind != coresim.ActPermitAll {
 			to = x.addIfAllowed(n, to, call)
 			continue
 		}
@@ -19,7 +19,7 @@ func (x *explorer) hookMoves(n *node, id uint8, to []move) []move {
 		}
 	}
 	if x.model.forgetful && x.isAskedToVote(n, id) {
-		to = append(to, move{kind: cluster.ActForget, member: id})
+		to = append(to, move{kind: coresim.ActForget, member: id})
 	}
 	return to
 }

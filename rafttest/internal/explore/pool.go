@@ -6,7 +6,7 @@ import (
 	"github.com/raft/raft"
 	"github.com/raft/raft/progress"
 	"github.com/raft/raft/raftpb"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 )
 
 // pool stores each distinct value once, under a number.
@@ -65,17 +65,17 @@ type pools struct {
 // way to rename the members.
 type (
 	pooledMember struct {
-		*cluster.Member
+		*coresim.Member
 		prints   []fingerprint
 		facts    facts
 		memories []pooledMemory
 	}
 	pooledMemory struct {
-		cluster.Memory
+		coresim.Memory
 		prints []fingerprint
 	}
 	pooledTruth struct {
-		*cluster.Truth
+		*coresim.Truth
 		prints []fingerprint
 	}
 	pooledMessage struct {
@@ -85,7 +85,7 @@ type (
 )
 
 // matters reports whether a later check may still need g, an acknowledgement or a vote.
-func matters(g *cluster.Memory, sender, receiver *facts) bool {
+func matters(g *coresim.Memory, sender, receiver *facts) bool {
 	if g.IsVote {
 		return sender.durableTerm <= g.Term || receiver.durableTerm <= g.Term
 	}
@@ -110,7 +110,7 @@ type facts struct {
 	snapshotPending uint8 // bit id-1 is set if this leader's snapshot for member id is pending
 }
 
-func factsOf(m *cluster.Member) facts {
+func factsOf(m *coresim.Member) facts {
 	f := facts{
 		up:          m.Up(),
 		durableTerm: m.Disk.DurableTerm(),
@@ -132,7 +132,7 @@ func factsOf(m *cluster.Member) facts {
 	f.commit = s.Commit
 	f.leads = s.RaftState == raft.StateLeader
 	for id := uint64(1); id <= maxExplored; id++ {
-		if cluster.InConfig(m.Config, id) {
+		if coresim.InConfig(m.Config, id) {
 			f.members |= 1 << (id - 1)
 		}
 	}
@@ -150,7 +150,7 @@ func factsOf(m *cluster.Member) facts {
 
 // prints returns the fingerprints of a part of a state, one for each way to rename the members. The
 // first way renames no member. The caller passes the fingerprint for that way as unrenamed.
-func (w *worker) prints(unrenamed fingerprint, encode func(*cluster.Encoder)) []fingerprint {
+func (w *worker) prints(unrenamed fingerprint, encode func(*coresim.Encoder)) []fingerprint {
 	all := make([]fingerprint, len(w.namings))
 	all[0] = unrenamed
 	for i := 1; i < len(all); i++ {
@@ -159,49 +159,49 @@ func (w *worker) prints(unrenamed fingerprint, encode func(*cluster.Encoder)) []
 	return all
 }
 
-func (w *worker) print(naming int, write func(*cluster.Encoder)) fingerprint {
+func (w *worker) print(naming int, write func(*coresim.Encoder)) fingerprint {
 	return digest(w.encoder.Encode(w.namings[naming].of, write))
 }
 
 // keepMember adds a member to the pool. The checks remember the votes and acknowledgements that the
 // member has sent. keepMember first removes those that no later check needs.
-func (w *worker) keepMember(m *cluster.Member, all []*cluster.Member) uint32 {
+func (w *worker) keepMember(m *coresim.Member, all []*coresim.Member) uint32 {
 	f := factsOf(m)
-	memories := m.Forget(func(g cluster.Memory) bool {
+	memories := m.Forget(func(g coresim.Memory) bool {
 		to := &f
 		if other := all[g.To-1]; other != m {
 			to = new(factsOf(other))
 		}
 		return matters(&g, &f, to)
 	})
-	write := func(c *cluster.Encoder) { c.Member(m) }
+	write := func(c *coresim.Encoder) { c.Member(m) }
 	first := w.print(0, write)
 	whole := first
 	for i := range memories {
-		whole.plus(w.print(0, func(c *cluster.Encoder) { c.Memory(m.ID, &memories[i]) }), 0)
+		whole.plus(w.print(0, func(c *coresim.Encoder) { c.Memory(m.ID, &memories[i]) }), 0)
 	}
 	return w.members.keep(whole, func() pooledMember {
 		kept := pooledMember{Member: m, prints: w.prints(first, write), facts: f}
 		for i := range memories {
-			write := func(c *cluster.Encoder) { c.Memory(m.ID, &memories[i]) }
+			write := func(c *coresim.Encoder) { c.Memory(m.ID, &memories[i]) }
 			kept.memories = append(kept.memories, pooledMemory{Memory: memories[i], prints: w.prints(w.print(0, write), write)})
 		}
 		return kept
 	})
 }
 
-func (w *worker) keepTruth(t *cluster.Truth) uint32 {
-	write := func(c *cluster.Encoder) { c.Truth(t) }
+func (w *worker) keepTruth(t *coresim.Truth) uint32 {
+	write := func(c *coresim.Encoder) { c.Truth(t) }
 	first := w.print(0, write)
-	whole := w.print(0, func(c *cluster.Encoder) { c.Known(t) })
+	whole := w.print(0, func(c *coresim.Encoder) { c.Known(t) })
 	whole.plus(first, 1)
 	return w.truths.keep(whole, func() pooledTruth {
 		return pooledTruth{Truth: new(*t), prints: w.prints(first, write)}
 	})
 }
 
-func (w *worker) keepMessage(p *cluster.Packet) uint32 {
-	write := func(c *cluster.Encoder) { c.Packet(p) }
+func (w *worker) keepMessage(p *coresim.Packet) uint32 {
+	write := func(c *coresim.Encoder) { c.Packet(p) }
 	first := w.print(0, write)
 	return w.messages.keep(first, func() pooledMessage { return pooledMessage{Message: p.Message, prints: w.prints(first, write)} })
 }

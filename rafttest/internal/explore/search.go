@@ -8,19 +8,19 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/sys/notify"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/marks"
 )
 
 type explorer struct {
 	pools
 	model  *Model
-	setup  cluster.Setup
+	setup  coresim.Setup
 	size   int
 	budget [expenses]int
 	table  table
 	// start is the cluster in the first state.
-	start *cluster.Cluster
+	start *coresim.Cluster
 	// skipped are the actions on the way there that were impossible. Our own models have none.
 	skipped []string
 	first   chunk
@@ -139,7 +139,7 @@ func (x *explorer) report() Exploration {
 // broken is a move that breaks a rule.
 type broken struct {
 	key       uint64
-	violation *cluster.Violation
+	violation *coresim.Violation
 }
 
 // expand tries all moves from the nodes of a level, and stores the new nodes as the next level.

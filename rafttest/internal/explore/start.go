@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft/raftpb"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/marks"
 )
 
@@ -17,12 +17,12 @@ func newExplorer(m Model) (*explorer, error) {
 	}
 	x := &explorer{model: &m, setup: m.Setup, size: m.Setup.Members + m.Joiners}
 	x.setup.FixedTimeouts = true
-	cluster.SetDefaults(&x.setup)
+	coresim.SetDefaults(&x.setup)
 	x.budget = m.budget()
 	x.namings = namings(x.alike())
 	for range cmp.Or(max(m.Workers, 0), runtime.GOMAXPROCS(0)) {
 		w := &worker{explorer: x, memo: make([]memoSlot, minMemoSlots), sums: make([]fingerprint, len(x.namings)), marks: marks.NewMarks()}
-		w.scratch = *cluster.EmptyCluster(&x.setup, w.marks)
+		w.scratch = *coresim.EmptyCluster(&x.setup, w.marks)
 		if x.setup.LeaseReads {
 			w.encoder.LeaseTicks = uint64(x.setup.ElectionTick)
 		}
@@ -63,17 +63,17 @@ func (x *explorer) alike() []uint64 {
 //
 // The search treats members as interchangeable. The bootstrap entries would break this symmetry,
 // because they list the members in a fixed order. To remove these entries, begin compacts all logs.
-func (x *explorer) begin() (*cluster.Cluster, error) {
-	c, err := cluster.NewCluster(&x.setup, true)
+func (x *explorer) begin() (*coresim.Cluster, error) {
+	c, err := coresim.NewCluster(&x.setup, true)
 	if err != nil {
 		return nil, err
 	}
 	c.KeepActions = true
 	for range x.model.Joiners {
-		x.do(c, cluster.Action{Kind: cluster.ActStart, Member: uint64(len(c.Members)) + 1})
+		x.do(c, coresim.Action{Kind: coresim.ActStart, Member: uint64(len(c.Members)) + 1})
 	}
 	for id := uint64(1); id <= uint64(x.setup.Members); id++ {
-		x.do(c, cluster.Action{Kind: cluster.ActCompact, Member: id})
+		x.do(c, coresim.Action{Kind: coresim.ActCompact, Member: id})
 	}
 	if x.model.Leader {
 		x.play(c, campaigns(1), ticks(1, 1))
@@ -83,7 +83,7 @@ func (x *explorer) begin() (*cluster.Cluster, error) {
 }
 
 // do performs an action and its immediate effects. It is used to set up the first state.
-func (x *explorer) do(c *cluster.Cluster, a cluster.Action) {
+func (x *explorer) do(c *coresim.Cluster, a coresim.Action) {
 	if !c.Do(&a) {
 		x.skipped = append(x.skipped, a.String())
 	}
@@ -93,14 +93,14 @@ func (x *explorer) do(c *cluster.Cluster, a cluster.Action) {
 }
 
 // enter stores c as the first node.
-func (x *explorer) enter(c *cluster.Cluster) {
+func (x *explorer) enter(c *coresim.Cluster) {
 	w := x.workers[0]
-	w.keepMessage(&cluster.Packet{Message: &raftpb.Message{}}) // the number 0 means no message
+	w.keepMessage(&coresim.Packet{Message: &raftpb.Message{}}) // the number 0 means no message
 	var n node
 	for i, m := range c.Members {
 		n.members[i] = w.keepMember(m.Clone(), c.Members)
 	}
-	for _, p := range slices.SortedFunc(slices.Values(c.InFlight), cluster.ByNumber) {
+	for _, p := range slices.SortedFunc(slices.Values(c.InFlight), coresim.ByNumber) {
 		link := linkNumber(p.Sender, p.Message.To)
 		n.links[link] = append(n.links[link], w.keepMessage(p))
 	}

@@ -4,7 +4,7 @@ import (
 	"hash/maphash"
 	"strconv"
 
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/marks"
 )
 
@@ -13,8 +13,8 @@ type worker struct {
 	*explorer
 	// scratch is the cluster in which a move is performed. Only the member that acts is copied into
 	// it. The other members are shared with other states.
-	scratch cluster.Cluster
-	encoder cluster.Encoder
+	scratch coresim.Cluster
+	encoder coresim.Encoder
 	memo    []memoSlot
 	sums    []fingerprint
 	moved   []move
@@ -31,7 +31,7 @@ type outcome struct {
 	sent       []uint32
 	idle       bool // the move has no effect, except for a crash before it
 	impossible bool
-	violation  *cluster.Violation
+	violation  *coresim.Violation
 }
 
 // A memoSlot caches the outcome of a move that has passed all checks. A cache hit skips the checks.
@@ -51,7 +51,7 @@ type memoKey struct {
 	n                       uint16
 	crashBefore, crashAfter uint16
 	number                  uint8
-	kind                    cluster.ActionKind
+	kind                    coresim.ActionKind
 	member, target          uint8
 	atomic                  bool
 }
@@ -114,8 +114,8 @@ func (w *worker) perform(n *node, m *move) outcome {
 		acts = acts.Clone()
 		c.Members[m.member-1] = acts
 	}
-	var p *cluster.Packet
-	if m.kind == cluster.ActDeliver {
+	var p *coresim.Packet
+	if m.kind == coresim.ActDeliver {
 		p = c.Inject(w.messages.at(m.message).Message, uint64(m.link/maxExplored)+1)
 	}
 	if !w.happen(c, n, m, p) {
@@ -137,22 +137,22 @@ func (w *worker) perform(n *node, m *move) outcome {
 }
 
 // crashNow crashes the member that acts in the move m, and restarts it at once.
-func (x *explorer) crashNow(c *cluster.Cluster, m *move) {
-	c.Do(&cluster.Action{Kind: cluster.ActCrash, Member: uint64(m.member), N: uint64(m.crashBefore) - 1})
+func (x *explorer) crashNow(c *coresim.Cluster, m *move) {
+	c.Do(&coresim.Action{Kind: coresim.ActCrash, Member: uint64(m.member), N: uint64(m.crashBefore) - 1})
 	x.settle(c, c.Member(uint64(m.member)), true)
 }
 
 // happen performs a move's action and its immediate effects, or returns false if the action is
 // impossible.
-func (x *explorer) happen(c *cluster.Cluster, n *node, m *move, p *cluster.Packet) bool {
-	if c.Violation != nil || m.kind == cluster.ActRestart {
+func (x *explorer) happen(c *coresim.Cluster, n *node, m *move, p *coresim.Packet) bool {
+	if c.Violation != nil || m.kind == coresim.ActRestart {
 		return true // the move is only a crash
 	}
 	a := x.action(n, m)
 	if p != nil {
 		a = *p.Action(m.kind)
 	}
-	if a.Kind == cluster.ActApply && !c.CopyMachine(c.Member(uint64(m.member))) {
+	if a.Kind == coresim.ActApply && !c.CopyMachine(c.Member(uint64(m.member))) {
 		return true
 	}
 	if !c.Do(&a) {
@@ -168,23 +168,23 @@ func (x *explorer) happen(c *cluster.Cluster, n *node, m *move, p *cluster.Packe
 		// which addCrashesBefore already covers.
 		return false
 	}
-	c.Do(&cluster.Action{Kind: cluster.ActCrash, Member: acts.ID, N: uint64(m.crashAfter) - 1})
+	c.Do(&coresim.Action{Kind: coresim.ActCrash, Member: acts.ID, N: uint64(m.crashAfter) - 1})
 	x.settle(c, acts, true)
 	return true
 }
 
 // settle completes the move of the last action: writes become durable (if atomic is set), committed
 // entries are applied, and a crashed member restarts.
-func (x *explorer) settle(c *cluster.Cluster, m *cluster.Member, atomic bool) {
+func (x *explorer) settle(c *coresim.Cluster, m *coresim.Member, atomic bool) {
 	for !m.Lost && !m.Removed && c.Violation == nil {
-		a := cluster.Action{Member: m.ID}
+		a := coresim.Action{Member: m.ID}
 		switch {
 		case !m.Up():
-			a.Kind = cluster.ActRestart
+			a.Kind = coresim.ActRestart
 		case len(m.Disk.Writes) > 0 && atomic:
-			a.Kind, a.N = cluster.ActWrite, 1
+			a.Kind, a.N = coresim.ActWrite, 1
 		case len(m.Batches) > 0 && !(x.model.SlowApply && m.Batches[0].ChangesConfig()):
-			a.Kind = cluster.ActApply
+			a.Kind = coresim.ActApply
 			if !c.CopyMachine(m) {
 				return
 			}
@@ -204,23 +204,23 @@ func (x *explorer) atomic(n *node, m *move) bool {
 }
 
 func requestNumber(n *node, m *move) uint8 {
-	if m.kind == cluster.ActPropose || m.kind == cluster.ActRead {
+	if m.kind == coresim.ActPropose || m.kind == coresim.ActRead {
 		return n.used[m.spends] + 1
 	}
 	return 0
 }
 
 // action returns the action of the move m. For a delivery, the caller uses Packet.Action instead.
-func (x *explorer) action(n *node, m *move) cluster.Action {
-	a := cluster.Action{Kind: m.kind, Member: uint64(m.member), Target: uint64(m.target), N: uint64(m.n)}
-	op := cluster.Request{Number: uint64(requestNumber(n, m))}
+func (x *explorer) action(n *node, m *move) coresim.Action {
+	a := coresim.Action{Kind: m.kind, Member: uint64(m.member), Target: uint64(m.target), N: uint64(m.n)}
+	op := coresim.Request{Number: uint64(requestNumber(n, m))}
 	switch m.kind {
-	case cluster.ActPropose:
+	case coresim.ActPropose:
 		a.Data = append(op.AppendTo(nil), "k="+strconv.FormatUint(op.Number, 10)...)
-	case cluster.ActRead:
+	case coresim.ActRead:
 		op.Client = 1
 		a.Data = append(op.AppendTo(nil), 'k')
-	case cluster.ActChange:
+	case coresim.ActChange:
 		a.N, a.Change = 0, x.model.Changes[m.n]
 	}
 	return a

@@ -18,7 +18,7 @@ import (
 	"github.com/raft/raft"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftpb"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/program"
 )
 
@@ -76,18 +76,18 @@ func callerWith(logger *slog.Logger, quirks ...string) program.Config {
 }
 
 // counters is a workload whose commands add 1 to a counter, and return its new value.
-func counters() *cluster.Workload {
+func counters() *coresim.Workload {
 	key := func(_ *mathrand.Rand, number uint64) []byte { return fmt.Append(nil, "k", number/24) }
-	model := cluster.RegisterModel()
+	model := coresim.RegisterModel()
 	model.Init = func() any { return 0 }
 	model.Step = func(state, input, output any) (bool, any) {
 		count, answer := state.(int), output.([]byte)
-		if !input.(cluster.Operation).Read {
+		if !input.(coresim.Operation).Read {
 			count++
 		}
 		return answer == nil || string(answer) == strconv.Itoa(count), count
 	}
-	return &cluster.Workload{Command: key, Question: key, Model: model}
+	return &coresim.Workload{Command: key, Question: key, Model: model}
 }
 
 func (c *caller) start(logger *slog.Logger) (err error) {

@@ -12,7 +12,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 )
 
 var (
@@ -24,7 +24,7 @@ var (
 func (r *run) timeout() time.Duration { return cmp.Or(r.Timeout, r.clock.units(6)) }
 
 // request makes one call, and records it.
-func (r *run) request(s *server, in cluster.Operation, timeout time.Duration) error {
+func (r *run) request(s *server, in coresim.Operation, timeout time.Duration) error {
 	p := s.serving()
 	if p == nil || r.ctx.Err() != nil {
 		return errDown
@@ -67,14 +67,14 @@ func (r *run) request(s *server, in cluster.Operation, timeout time.Duration) er
 // write sends a random command, and returns a question about it.
 func (r *run) write(s *server, timeout time.Duration) (question []byte, err error) {
 	command, question := r.history.command(r.Workload, r.clock.noise(sourceClient, s.id))
-	if err = r.request(s, cluster.Operation{Data: command}, timeout); err == nil {
+	if err = r.request(s, coresim.Operation{Data: command}, timeout); err == nil {
 		r.history.remember(question)
 	}
 	return question, err
 }
 
 func (r *run) read(s *server, question []byte, timeout time.Duration) error {
-	return r.request(s, cluster.Operation{Read: true, Data: question}, timeout)
+	return r.request(s, coresim.Operation{Read: true, Data: question}, timeout)
 }
 
 // together runs n functions concurrently, and waits for them. Each begins at its own instant.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/program"
 )
 
@@ -45,7 +45,7 @@ func TestProgramPassesWritesThatHaveNoResult(t *testing.T) {
 	cfg.Workload.Model.Step = func(state, input, output any) (bool, any) {
 		answer := output.([]byte)
 		switch {
-		case !input.(cluster.Operation).Read:
+		case !input.(coresim.Operation).Read:
 			return len(answer) == 0, state.(int) + 1
 		case state == 0:
 			return answer == nil, state // the nil of a read stays nil

@@ -4,7 +4,7 @@ import (
 	"math"
 	"sync"
 
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/watch"
 )
 
@@ -55,7 +55,7 @@ func (c *Coverage) countCalls(h *history) {
 			continue
 		}
 		all, onFollowers := &c.Writes, &c.FollowerWrites
-		if op.Input.(cluster.Operation).Read {
+		if op.Input.(coresim.Operation).Read {
 			all, onFollowers = &c.Reads, &c.FollowerReads
 		}
 		*all++

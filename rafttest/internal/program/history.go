@@ -10,7 +10,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/watch"
 )
 
@@ -39,7 +39,7 @@ type circumstances struct {
 
 func circumstancesOf(op porcupine.Operation) *circumstances { return op.Metadata.(*circumstances) }
 
-func inputOf(op porcupine.Operation) cluster.Operation { return op.Input.(cluster.Operation) }
+func inputOf(op porcupine.Operation) coresim.Operation { return op.Input.(coresim.Operation) }
 
 func isAnswered(op porcupine.Operation) bool { return op.Return != math.MaxInt64 }
 
@@ -51,7 +51,7 @@ const (
 )
 
 // command draws a command, and a question with the same random numbers. The two usually have the same key.
-func (h *history) command(w *cluster.Workload, seed uint64) (command, question []byte) {
+func (h *history) command(w *coresim.Workload, seed uint64) (command, question []byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.number += numbersPerWrite
@@ -59,7 +59,7 @@ func (h *history) command(w *cluster.Workload, seed uint64) (command, question [
 	return command, w.Question(rand.New(rand.NewPCG(seed, 0)), h.number)
 }
 
-func (h *history) question(w *cluster.Workload, seed uint64) []byte {
+func (h *history) question(w *coresim.Workload, seed uint64) []byte {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.number++

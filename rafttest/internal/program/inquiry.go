@@ -8,7 +8,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/rule"
 	"github.com/raft/raft/rafttest/internal/watch"
 )
@@ -80,7 +80,7 @@ func (q *inquiry) fits(ops []porcupine.Operation, through int64) bool {
 	if q.undecided {
 		return false
 	}
-	result := cluster.CheckThrough(q.model, simplify(ops, q.isMap), through)
+	result := coresim.CheckThrough(q.model, simplify(ops, q.isMap), through)
 	q.undecided = result == porcupine.Unknown
 	return result == porcupine.Ok
 }
@@ -154,7 +154,7 @@ func (q *inquiry) blame(isDoubted func(porcupine.Operation) bool) diagnosis {
 			right[j] = unknown(op) // so that it is not shown
 		}
 	}
-	return diagnosis{wrong: wrong, explanation: cluster.Blame(q.model, simplify(right, q.isMap), q.first.Return, wrong, describeOperation)}
+	return diagnosis{wrong: wrong, explanation: coresim.Blame(q.model, simplify(right, q.isMap), q.first.Return, wrong, describeOperation)}
 }
 
 // before returns a time of the history at which no member had got an entry as committed yet.

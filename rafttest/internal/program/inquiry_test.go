@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/rule"
 	"github.com/raft/raft/rafttest/internal/watch"
 )
@@ -44,7 +44,7 @@ func historyOf(t *testing.T, calls string) *history {
 		when.answer.Committed, when.answer.Applying, when.answer.Applied = committed, applied, applied
 		call, isUnknown := strings.CutPrefix(call, "?")
 		data, answer, isRead := strings.Cut(call, ":")
-		op := porcupine.Operation{Input: cluster.Operation{Read: isRead, Data: []byte(data)}, Output: append([]byte{}, answer...), Call: h.begin(), Metadata: when}
+		op := porcupine.Operation{Input: coresim.Operation{Read: isRead, Data: []byte(data)}, Output: append([]byte{}, answer...), Call: h.begin(), Metadata: when}
 		if isUnknown {
 			op.Output = []byte(nil)
 		}
@@ -73,8 +73,8 @@ func TestInquiryBlamesTheWrongAnswer(t *testing.T) {
 		{"a member acknowledges before it applies", "1 1 k=a, 1 2 k=b, 3 2 k:a, 3 2 k:b", `member 3: Query("k") = "a"`, rule.ReadAfterIndex},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			h, model := historyOf(t, tt.calls), cluster.RegisterModel()
-			verdict := cluster.Judge(model, h.ops, describeOperation)
+			h, model := historyOf(t, tt.calls), coresim.RegisterModel()
+			verdict := coresim.Judge(model, h.ops, describeOperation)
 			require.NotNil(t, verdict.Wrong)
 			d := newInquiry(model, true, h, nil, *verdict.Wrong).diagnose()
 			if d.explanation == "" {
@@ -94,7 +94,7 @@ func TestInquiryBlamesTheWrongAnswer(t *testing.T) {
 
 // A restarted member adds 1 to a counter, while another one's call overlaps.
 func TestInquiryTellsAStateThatIsAheadFromOneThatIsBehind(t *testing.T) {
-	model := cluster.RegisterModel()
+	model := coresim.RegisterModel()
 	model.Init = func() any { return 0 }
 	model.Step = func(state, _, output any) (bool, any) {
 		count, answer := state.(int)+1, output.([]byte)

@@ -13,7 +13,7 @@ import (
 	"github.com/anishathalye/porcupine"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 )
 
 func TestSimplifyKeepsTheVerdict(t *testing.T) {
@@ -23,17 +23,17 @@ func TestSimplifyKeepsTheVerdict(t *testing.T) {
 		var ops []porcupine.Operation
 		for times := range slices.Chunk(rng.Perm(14), 2) {
 			op := porcupine.Operation{Call: int64(slices.Min(times)), Return: int64(slices.Max(times))}
-			op.Input, op.Output = cluster.Operation{Read: true, Data: []byte("k")}, fmt.Append(nil, rng.IntN(3))
+			op.Input, op.Output = coresim.Operation{Read: true, Data: []byte("k")}, fmt.Append(nil, rng.IntN(3))
 			if len(ops) < 3 {
-				op.Input = cluster.Operation{Data: fmt.Append(nil, "k=", len(ops))}
+				op.Input = coresim.Operation{Data: fmt.Append(nil, "k=", len(ops))}
 				op.Return = pick(rng, op.Return, math.MaxInt64)
 			}
 			ops = append(ops, op)
 		}
 		slices.SortFunc(ops, func(a, b porcupine.Operation) int { return cmp.Compare(a.Return, b.Return) })
 		fewer := simplify(ops, true)
-		verdict := porcupine.CheckOperations(cluster.RegisterModel(), ops)
-		require.Equal(t, verdict, porcupine.CheckOperations(cluster.RegisterModel(), fewer), "seed %d", seed)
+		verdict := porcupine.CheckOperations(coresim.RegisterModel(), ops)
+		require.Equal(t, verdict, porcupine.CheckOperations(coresim.RegisterModel(), fewer), "seed %d", seed)
 		shortened[verdict] += len(ops) - len(fewer)
 	}
 	require.Greater(t, min(shortened[true], shortened[false]), 50)

@@ -53,7 +53,7 @@ import (
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftlog"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/rule"
 	"github.com/raft/raft/rafttest/internal/watch"
 )
@@ -64,7 +64,7 @@ type Config struct {
 	Members  int
 	SyncTime time.Duration
 	Timeout  time.Duration
-	Workload *cluster.Workload
+	Workload *coresim.Workload
 	Seed     uint64
 
 	ExtraFaults Faults
@@ -233,7 +233,7 @@ type run struct {
 func newRun(cfg Config, root string) *run {
 	cfg.Members = cmp.Or(cfg.Members, 3)
 	r := &run{Config: cfg, root: root, defaultWorkload: cfg.Workload == nil, stopClients: func() {}}
-	r.Workload = cluster.CompleteWorkload(cfg.Workload, false)
+	r.Workload = coresim.CompleteWorkload(cfg.Workload, false)
 	r.watch = watch.New(r.failByWatch)
 	if cfg.Record {
 		r.startRecording()

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/watch"
 	"github.com/raft/raft/rafttest/trace"
 )
@@ -136,7 +136,7 @@ func (rec *recording) end(p *process) {
 }
 
 // call records a client's call, and returns the function that records its outcome. Both have the same number.
-func (rec *recording) call(s *server, in cluster.Operation, call *circumstances) (answered func([]byte, error)) {
+func (rec *recording) call(s *server, in coresim.Operation, call *circumstances) (answered func([]byte, error)) {
 	if rec == nil {
 		return func([]byte, error) {}
 	}

@@ -15,17 +15,17 @@ import (
 
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/schedule"
 	"github.com/raft/raft/rafttest/trace"
 )
 
 // brokenMachines are state machines with typical mistakes. Together, they break several rules.
 var brokenMachines = []func() rafttest.StateMachine{
-	func() rafttest.StateMachine { return &stale{StateMachine: cluster.NewRegisters()} },
-	func() rafttest.StateMachine { return forgetful{cluster.NewRegisters()} },
-	func() rafttest.StateMachine { return picky{cluster.NewRegisters()} },
-	func() rafttest.StateMachine { return fragile{cluster.NewRegisters()} },
+	func() rafttest.StateMachine { return &stale{StateMachine: coresim.NewRegisters()} },
+	func() rafttest.StateMachine { return forgetful{coresim.NewRegisters()} },
+	func() rafttest.StateMachine { return picky{coresim.NewRegisters()} },
+	func() rafttest.StateMachine { return fragile{coresim.NewRegisters()} },
 }
 
 // forgetful ignores snapshots.
@@ -173,7 +173,7 @@ func TestShrinkEndsWithItsContext(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		require.Same(t, s, s.Shrink(ctx, nil))
-		passes := &rafttest.Schedule{Setup: cluster.Setup{Members: 3}}
+		passes := &rafttest.Schedule{Setup: coresim.Setup{Members: 3}}
 		require.Same(t, passes, passes.Shrink(t.Context(), nil))
 	})
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/raftpb"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/trace"
 )
 
@@ -17,7 +17,7 @@ const maxStorm = 2_000
 // recover. After each tick, ending completes all resulting work before any member ticks again.
 type ending struct {
 	*player
-	clients *cluster.Workload
+	clients *coresim.Workload
 	rng     *rand.Rand
 	// next is the highest request number that was used so far.
 	next uint64
@@ -26,7 +26,7 @@ type ending struct {
 func newEnding(p *player) *ending {
 	e := &ending{player: p, clients: p.workload(), rng: rand.New(rand.NewPCG(p.s.Setup.Seed, 0xe0d))}
 	for i := range p.s.Actions {
-		if op, _, ok := cluster.RequestOf(p.s.Actions[i].Data); ok {
+		if op, _, ok := coresim.RequestOf(p.s.Actions[i].Data); ok {
 			e.next = max(e.next, op.Number)
 		}
 	}
@@ -41,19 +41,19 @@ func (e *ending) run(last int) int {
 		return 0
 	}
 	// The bounds are smaller than in a simulated run, because no message is late or lost here.
-	r := cluster.Recovery{Driver: e, C: e.c, SettleBound: 20, ProgressBound: 10, Attempts: 1}
+	r := coresim.Recovery{Driver: e, C: e.c, SettleBound: 20, ProgressBound: 10, Attempts: 1}
 	phase, _ := r.Run(last - 1)
 	return 1 + phase
 }
 
-func (e *ending) do(a cluster.Action) {
+func (e *ending) do(a coresim.Action) {
 	if e.c.Violation == nil {
 		e.c.Now += length(&a)
 		e.c.Do(&a)
 	}
 }
 
-func (e *ending) Request(a cluster.Action) {
+func (e *ending) Request(a coresim.Action) {
 	e.do(a)
 	e.quiet()
 }
@@ -69,7 +69,7 @@ func (e *ending) Wait(n int, done func() bool) bool {
 		}
 		for _, m := range e.c.Members {
 			if m.Up() {
-				e.Request(cluster.Action{Kind: cluster.ActTick, Member: m.ID, N: 1})
+				e.Request(coresim.Action{Kind: coresim.ActTick, Member: m.ID, N: 1})
 			}
 		}
 	}
@@ -80,23 +80,23 @@ func (e *ending) Wait(n int, done func() bool) bool {
 // they must stay down. It reports whether the cluster must recover after that.
 func (e *ending) heal() bool {
 	e.c.Note(trace.Phase, "the actions are over, faults end")
-	for _, p := range slices.SortedFunc(slices.Values(e.c.InFlight), cluster.ByNumber) {
-		e.do(*p.Action(cluster.ActDrop))
+	for _, p := range slices.SortedFunc(slices.Values(e.c.InFlight), coresim.ByNumber) {
+		e.do(*p.Action(coresim.ActDrop))
 	}
 	rest := e.impair()
 	for _, m := range e.c.Members {
 		switch {
-		case m.Impaired == cluster.Down:
-			e.do(cluster.Action{Kind: cluster.ActCrash, Member: m.ID})
+		case m.Impaired == coresim.Down:
+			e.do(coresim.Action{Kind: coresim.ActCrash, Member: m.ID})
 		case m.Paused && e.c.Setup.LeaseReads:
 			// Restart the member instead of resuming it. The number of ticks that it has missed is
 			// unknown. A leader that resumed without those ticks could use an expired lease.
-			e.do(cluster.Action{Kind: cluster.ActCrash, Member: m.ID})
-			e.do(cluster.Action{Kind: cluster.ActRestart, Member: m.ID})
+			e.do(coresim.Action{Kind: coresim.ActCrash, Member: m.ID})
+			e.do(coresim.Action{Kind: coresim.ActRestart, Member: m.ID})
 		case m.Paused:
-			e.do(cluster.Action{Kind: cluster.ActResume, Member: m.ID})
+			e.do(coresim.Action{Kind: coresim.ActResume, Member: m.ID})
 		case !m.Up() && m.Sound() && !m.Removed:
-			e.do(cluster.Action{Kind: cluster.ActRestart, Member: m.ID})
+			e.do(coresim.Action{Kind: coresim.ActRestart, Member: m.ID})
 		}
 	}
 	e.failSnapshots()
@@ -111,13 +111,13 @@ func (e *ending) heal() bool {
 func (e *ending) impair() (rest []uint64) {
 	for _, imp := range e.s.Impaired {
 		m := e.c.Member(imp.Member)
-		how := slices.Index(cluster.ImpairmentNames[:], imp.How)
-		if m == nil || how < int(cluster.Down) {
+		how := slices.Index(coresim.ImpairmentNames[:], imp.How)
+		if m == nil || how < int(coresim.Down) {
 			continue
 		}
-		m.Impaired = cluster.Impairment(how)
+		m.Impaired = coresim.Impairment(how)
 		if !m.Up() || e.c.Setup.DisableCheckQuorum {
-			m.Impaired = cluster.Down
+			m.Impaired = coresim.Down
 		}
 		rest = append(rest, m.ID)
 	}
@@ -137,7 +137,7 @@ func (e *ending) failSnapshots() {
 			}
 		})
 		for _, id := range waiting {
-			e.do(cluster.Action{Kind: cluster.ActSnapshotFailed, Member: m.ID, Target: id})
+			e.do(coresim.Action{Kind: coresim.ActSnapshotFailed, Member: m.ID, Target: id})
 		}
 	}
 }
@@ -153,19 +153,19 @@ func (e *ending) quiet() {
 		if len(e.c.InFlight) == 0 || e.c.Violation != nil {
 			return
 		}
-		e.hand(slices.MinFunc(e.c.InFlight, cluster.ByNumber))
+		e.hand(slices.MinFunc(e.c.InFlight, coresim.ByNumber))
 	}
 }
 
-func (e *ending) work(m *cluster.Member) {
+func (e *ending) work(m *coresim.Member) {
 	for m.Up() && e.c.Violation == nil {
 		switch {
-		case len(m.Disk.Writes) > 0 && m.Impaired != cluster.Stalled:
-			e.do(cluster.Action{Kind: cluster.ActWrite, Member: m.ID, N: uint64(len(m.Disk.Writes))})
+		case len(m.Disk.Writes) > 0 && m.Impaired != coresim.Stalled:
+			e.do(coresim.Action{Kind: coresim.ActWrite, Member: m.ID, N: uint64(len(m.Disk.Writes))})
 		case len(m.Batches) > 0:
-			e.do(cluster.Action{Kind: cluster.ActApply, Member: m.ID})
+			e.do(coresim.Action{Kind: coresim.ActApply, Member: m.ID})
 		case len(m.Fetches) > 0:
-			e.do(m.FetchAction(cluster.ActFetched, 0))
+			e.do(m.FetchAction(coresim.ActFetched, 0))
 		default:
 			return
 		}
@@ -174,19 +174,19 @@ func (e *ending) work(m *cluster.Member) {
 
 // hand delivers a message. It drops the message instead if the sender is mute, or if the receiver
 // is deaf or down. If the message is a snapshot, hand reports the outcome to the sender.
-func (e *ending) hand(p *cluster.Packet) {
+func (e *ending) hand(p *coresim.Packet) {
 	from := p.Sender
 	to := p.Message.GetTo()
 	snapshot := p.Message.GetType() == raftpb.MsgSnap
 	receiver := e.c.Member(to)
-	heard := receiver.Up() && receiver.Impaired != cluster.Deaf && e.c.Member(from).Impaired != cluster.Mute
-	fate, report := cluster.ActDrop, cluster.ActSnapshotFailed
+	heard := receiver.Up() && receiver.Impaired != coresim.Deaf && e.c.Member(from).Impaired != coresim.Mute
+	fate, report := coresim.ActDrop, coresim.ActSnapshotFailed
 	if heard {
-		fate, report = cluster.ActDeliver, cluster.ActSnapshotDone
+		fate, report = coresim.ActDeliver, coresim.ActSnapshotDone
 	}
 	e.do(*p.Action(fate))
 	if snapshot {
-		e.do(cluster.Action{Kind: report, Member: from, Target: to})
+		e.do(coresim.Action{Kind: report, Member: from, Target: to})
 	}
 }
 
@@ -197,9 +197,9 @@ func (e *ending) startAdded() {
 		for _, id := range ids {
 			switch m := e.c.Member(id); {
 			case m == nil || !m.Started:
-				e.do(cluster.Action{Kind: cluster.ActStart, Member: id})
+				e.do(coresim.Action{Kind: coresim.ActStart, Member: id})
 			case m.Removed && !m.Lost:
-				e.do(cluster.Action{Kind: cluster.ActRestart, Member: id})
+				e.do(coresim.Action{Kind: coresim.ActRestart, Member: id})
 			}
 		}
 	}
@@ -210,15 +210,15 @@ func (e *ending) Silence() {}
 // Ask sends a write and a read to every healthy member.
 func (e *ending) Ask() {
 	for _, m := range e.c.Members {
-		if !m.Healthy() || !cluster.InConfig(m.Config, m.ID) {
+		if !m.Healthy() || !coresim.InConfig(m.Config, m.ID) {
 			continue
 		}
 		e.next++
-		write := cluster.Request{Client: uint16(cluster.MaxClients + 2*m.ID), Number: e.next}
-		e.do(cluster.Action{Kind: cluster.ActPropose, Member: m.ID, Data: append(write.AppendTo(nil), e.clients.Command(e.rng, e.next)...)})
+		write := coresim.Request{Client: uint16(coresim.MaxClients + 2*m.ID), Number: e.next}
+		e.do(coresim.Action{Kind: coresim.ActPropose, Member: m.ID, Data: append(write.AppendTo(nil), e.clients.Command(e.rng, e.next)...)})
 		e.next++
-		read := cluster.Request{Client: write.Client + 1, Number: e.next}
-		e.do(cluster.Action{Kind: cluster.ActRead, Member: m.ID, Data: append(read.AppendTo(nil), e.clients.Question(e.rng, e.next)...)})
+		read := coresim.Request{Client: write.Client + 1, Number: e.next}
+		e.do(coresim.Action{Kind: coresim.ActRead, Member: m.ID, Data: append(read.AppendTo(nil), e.clients.Question(e.rng, e.next)...)})
 		e.quiet()
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/internal/testing/tier"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 )
 
 // runGoTest runs test files in a module that uses this one.
@@ -87,7 +87,7 @@ func TestGoTestFailsUntilStateMachineIsFilledIn(t *testing.T) {
 	tier.Long(t)
 	race.Skip(t)
 	s := parse(t, "\n\npropose 1 op:0/1 data:\"a`b\"\n")
-	s.Setup.NewStateMachine, s.Workload = cluster.NewRegisters, cluster.RegistersWorkload()
+	s.Setup.NewStateMachine, s.Workload = coresim.NewRegisters, coresim.RegistersWorkload()
 	var unknown, known bytes.Buffer
 	require.NoError(t, s.WriteGoTest(&unknown, GoTest{Name: "TestIt"}))
 	assert.Contains(t, unknown.String(), "a`b")

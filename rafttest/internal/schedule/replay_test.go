@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 )
 
 // legalSchedules are correct runs, which the checks of the simulated cluster must accept. Each key
@@ -94,7 +94,7 @@ func TestReplayRefusesTooManyMembers(t *testing.T) {
 }
 
 func TestReplayStopsInTheMiddle(t *testing.T) {
-	s := &Schedule{Actions: slices.Repeat([]cluster.Action{{Kind: cluster.ActTick, Member: 1, N: 1}}, 3*stopEvery)}
+	s := &Schedule{Actions: slices.Repeat([]coresim.Action{{Kind: coresim.ActTick, Member: 1, N: 1}}, 3*stopEvery)}
 	p, err := s.player()
 	require.NoError(t, err)
 	asked := 0

@@ -9,14 +9,14 @@ import (
 	"strconv"
 
 	"github.com/raft/raft/internal/testing/simrule"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/trace"
 )
 
 // Schedule is a list of actions, and the setup of the simulated cluster that performs them.
 type Schedule struct {
-	Setup   cluster.Setup
-	Actions []cluster.Action
+	Setup   coresim.Setup
+	Actions []coresim.Action
 	// Fair adds a check after the actions: all messages in flight are lost, faults end, and the
 	// cluster must recover and serve its clients.
 	Fair bool
@@ -27,7 +27,7 @@ type Schedule struct {
 	Rule simrule.Rule
 	// Workload makes the clients' requests in the final check of a fair schedule, and says which
 	// answers are right. nil means that clients write and read a few keys.
-	Workload *cluster.Workload
+	Workload *coresim.Workload
 	// similar performs more runs with the cluster and the faults of the recorded run. It is nil for
 	// a schedule that was read from a file.
 	similar SimilarRun
@@ -43,7 +43,7 @@ type Impaired struct {
 // Outcome is the result of replaying a schedule.
 type Outcome struct {
 	// Violation is the first broken rule, or nil.
-	Violation *cluster.Violation
+	Violation *coresim.Violation
 	// Done is the number of actions performed. Impossible actions are skipped, and do not count.
 	Done int
 	// Commits is the highest index committed.
@@ -89,11 +89,11 @@ func (s *Schedule) Trace() (Outcome, *trace.Trace, error) {
 	if err != nil {
 		return Outcome{}, nil, err
 	}
-	t := cluster.StartTracer(p.c)
+	t := coresim.StartTracer(p.c)
 	out := p.play()
 	p.c.ExplainHistory(&p.workload().Model)
 	info := []trace.Field{
-		{Name: "actions", Value: strconv.Itoa(len(s.Actions))}, {Name: "setup", Value: cluster.DescribeSetup(p.c.Setup)},
+		{Name: "actions", Value: strconv.Itoa(len(s.Actions))}, {Name: "setup", Value: coresim.DescribeSetup(p.c.Setup)},
 	}
 	return out, t.Finish("a schedule of "+strconv.Itoa(len(s.Actions))+" actions", info), nil
 }

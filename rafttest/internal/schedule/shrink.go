@@ -7,7 +7,7 @@ import (
 
 	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/raftpb"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 )
 
 // Shrink returns a short schedule that breaks the same rule as s. It does not change s. If s does
@@ -140,10 +140,10 @@ func (s *Schedule) without(from, to int) *Schedule {
 
 // filtered returns the schedule with only those actions for which keep returns true. keep may also
 // change these actions.
-func (s *Schedule) filtered(keep func(*cluster.Action) bool) *Schedule {
+func (s *Schedule) filtered(keep func(*coresim.Action) bool) *Schedule {
 	c := *s
 	c.Actions = nil
-	var a cluster.Action
+	var a coresim.Action
 	for i := range s.Actions {
 		a = s.Actions[i]
 		if keep(&a) {
@@ -202,7 +202,7 @@ func (sh *shrinker) performed(s *Schedule) *Schedule {
 	}
 	p.stop, p.c.KeepActions = sh.timeIsUp, true
 	out := p.play()
-	if p.c.Violation == cluster.Interrupted {
+	if p.c.Violation == coresim.Interrupted {
 		return s
 	}
 	c := *s
@@ -272,9 +272,9 @@ func (s *Schedule) size() int {
 	return n + 100*s.Setup.Members + 10*len(s.Impaired)
 }
 
-func (sh *shrinker) removable(a *cluster.Action) bool {
+func (sh *shrinker) removable(a *coresim.Action) bool {
 	switch a.Kind {
-	case cluster.ActTick, cluster.ActLate, cluster.ActTimeout, cluster.ActPause, cluster.ActResume, cluster.ActCrash, cluster.ActRestart, cluster.ActStart, cluster.ActStop:
+	case coresim.ActTick, coresim.ActLate, coresim.ActTimeout, coresim.ActPause, coresim.ActResume, coresim.ActCrash, coresim.ActRestart, coresim.ActStart, coresim.ActStop:
 		return sh.clocks != recordedTime
 	default:
 		return true
@@ -332,33 +332,33 @@ func (sh *shrinker) pairs() {
 
 // group describes similar actions that Shrink tries to remove together, such as member 2's crashes.
 type group struct {
-	kind       cluster.ActionKind
+	kind       coresim.ActionKind
 	message    raftpb.MessageType
 	member, to uint64
 	term       uint64
 }
 
-type grouping func(a *cluster.Action) (g group, grouped bool)
+type grouping func(a *coresim.Action) (g group, grouped bool)
 
 // byKind groups actions by their kind and the type of their message.
-func byKind(a *cluster.Action) (group, bool) {
+func byKind(a *coresim.Action) (group, bool) {
 	return group{kind: a.Kind, message: a.Message.Type}, true
 }
 
-func byMember(a *cluster.Action) (group, bool) {
+func byMember(a *coresim.Action) (group, bool) {
 	return group{kind: a.Kind, member: a.Member}, !isMessage(a)
 }
 
-func byLink(a *cluster.Action) (group, bool) {
+func byLink(a *coresim.Action) (group, bool) {
 	return group{kind: a.Kind, message: a.Message.Type, member: a.Message.From, to: a.Message.To}, isMessage(a)
 }
 
-func byTerm(a *cluster.Action) (group, bool) {
+func byTerm(a *coresim.Action) (group, bool) {
 	return group{term: a.Message.Term}, isMessage(a) && a.Message.Term > 0
 }
 
-func isMessage(a *cluster.Action) bool {
-	return a.Kind == cluster.ActDeliver || a.Kind == cluster.ActDrop || a.Kind == cluster.ActDuplicate
+func isMessage(a *coresim.Action) bool {
+	return a.Kind == coresim.ActDeliver || a.Kind == coresim.ActDrop || a.Kind == coresim.ActDuplicate
 }
 
 func (sh *shrinker) dropGroups(groupings ...grouping) {
@@ -370,7 +370,7 @@ func (sh *shrinker) dropGroups(groupings ...grouping) {
 				continue
 			}
 			tried[g] = true
-			stays := func(a *cluster.Action) bool {
+			stays := func(a *coresim.Action) bool {
 				other, grouped := of(a)
 				return !grouped || other != g || !sh.removable(a)
 			}
@@ -392,13 +392,13 @@ func (sh *shrinker) dropImpaired() {
 }
 
 func (sh *shrinker) defaults() {
-	for i, setting := range cluster.Settings(&cluster.Setup{}) {
+	for i, setting := range coresim.Settings(&coresim.Setup{}) {
 		if setting.Name == "members" || (setting.Name == "lease-reads" && sh.clocks != anyTime) {
 			continue
 		}
 		c := sh.best.clone()
-		_ = cluster.Settings(&c.Setup)[i].Read("0") // 0 is valid for all settings
-		if cluster.DescribeSetup(&c.Setup) != cluster.DescribeSetup(&sh.best.Setup) {
+		_ = coresim.Settings(&c.Setup)[i].Read("0") // 0 is valid for all settings
+		if coresim.DescribeSetup(&c.Setup) != coresim.DescribeSetup(&sh.best.Setup) {
 			sh.try(c)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft/raftpb"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 )
 
 // If a schedule has at most this many members, Shrink tries every way to keep only a few of them.
@@ -76,8 +76,8 @@ func (sh *shrinker) keepMembers(n uint64, keep int) bool {
 
 // asking returns a copy of the schedule in which all proposals, reads and changes go to member id.
 func (s *Schedule) asking(id uint64) *Schedule {
-	return s.filtered(func(a *cluster.Action) bool {
-		if a.Kind == cluster.ActPropose || a.Kind == cluster.ActRead || a.Kind == cluster.ActChange {
+	return s.filtered(func(a *coresim.Action) bool {
+		if a.Kind == coresim.ActPropose || a.Kind == coresim.ActRead || a.Kind == coresim.ActChange {
 			a.Member = id
 		}
 		return true
@@ -88,7 +88,7 @@ func (s *Schedule) asking(id uint64) *Schedule {
 func (s *Schedule) members() uint64 {
 	n := uint64(s.Setup.Members)
 	for i := range s.Actions {
-		if s.Actions[i].Kind == cluster.ActStart {
+		if s.Actions[i].Kind == coresim.ActStart {
 			n = max(n, s.Actions[i].Member)
 		}
 	}
@@ -143,9 +143,9 @@ func (r renaming) id(id *uint64) bool {
 	return true
 }
 
-func (r renaming) action(a *cluster.Action) bool {
+func (r renaming) action(a *coresim.Action) bool {
 	switch a.Kind {
-	case cluster.ActDeliver, cluster.ActDrop, cluster.ActDuplicate:
+	case coresim.ActDeliver, coresim.ActDrop, coresim.ActDuplicate:
 		m := &a.Message
 		m.Index -= min(r.shift, m.Index)
 		m.Commit -= min(r.shift, m.Commit)

@@ -3,7 +3,7 @@ package schedule
 import (
 	"slices"
 
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 )
 
 const (
@@ -70,7 +70,7 @@ func (sh *shrinker) replaceWindows() bool {
 		for _, a := range sh.options(from) {
 			for to := from + 2; to <= min(from+longestWindow, len(sh.best.Actions)); to++ {
 				c := *sh.best
-				c.Actions = slices.Concat(sh.best.Actions[:from], []cluster.Action{a}, sh.best.Actions[to:])
+				c.Actions = slices.Concat(sh.best.Actions[:from], []coresim.Action{a}, sh.best.Actions[to:])
 				if sh.try(&c) {
 					return true
 				}
@@ -121,12 +121,12 @@ func (sh *shrinker) insert() bool {
 }
 
 // options returns the actions that are possible just before sh.best.Actions[at].
-func (sh *shrinker) options(at int) []cluster.Action {
+func (sh *shrinker) options(at int) []coresim.Action {
 	p, err := sh.best.player()
 	if err != nil {
 		return nil
 	}
-	var a cluster.Action
+	var a coresim.Action
 	for i := range sh.best.Actions[:at] {
 		a = sh.best.Actions[i]
 		p.do(&a)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/simtest"
 )
 
@@ -125,7 +125,7 @@ apply 1 n:9
 `)
 	short.Setup.NewStateMachine = simtest.NewTouchy
 	long := short.clone()
-	needless := slices.Repeat([]cluster.Action{{Kind: cluster.ActCampaign, Member: 1}}, 2*maxWithoutSiblings)
+	needless := slices.Repeat([]coresim.Action{{Kind: coresim.ActCampaign, Member: 1}}, 2*maxWithoutSiblings)
 	long.Actions = slices.Insert(long.Actions, 2, needless...)
 	runs := 0
 	long.similar = func(context.Context, *Schedule, uint64, bool, func(int)) *Schedule {

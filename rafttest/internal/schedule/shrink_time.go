@@ -3,7 +3,7 @@ package schedule
 import (
 	"slices"
 
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 )
 
 // timeouts puts ActTimeout in place of each tick that makes a member campaign. The member's earlier
@@ -24,7 +24,7 @@ func (sh *shrinker) timeouts() {
 		}
 		a := c.Actions[i]
 		m := p.c.Member(a.Member)
-		if a.Kind != cluster.ActTick || m == nil || !m.Up() {
+		if a.Kind != coresim.ActTick || m == nil || !m.Up() {
 			p.do(&a)
 			continue
 		}
@@ -33,7 +33,7 @@ func (sh *shrinker) timeouts() {
 		now := m.Status()
 		campaigned := now.Term != before.Term || now.RaftState != before.RaftState
 		if m.Up() && campaigned {
-			c.Actions[i] = cluster.Action{Kind: cluster.ActTimeout, Member: a.Member}
+			c.Actions[i] = coresim.Action{Kind: coresim.ActTimeout, Member: a.Member}
 			changed = true
 		}
 	}
@@ -45,9 +45,9 @@ func (sh *shrinker) timeouts() {
 // timeoutsOneByOne tries ActTimeout in place of each tick of a single member, if the schedule is short.
 func (sh *shrinker) timeoutsOneByOne() {
 	for i := 0; i < len(sh.best.Actions) && len(sh.best.Actions) < mostForPairs; i++ {
-		if a := &sh.best.Actions[i]; a.Kind == cluster.ActTick && a.Member != 0 {
+		if a := &sh.best.Actions[i]; a.Kind == coresim.ActTick && a.Member != 0 {
 			one := sh.best.clone()
-			one.Actions[i] = cluster.Action{Kind: cluster.ActTimeout, Member: a.Member}
+			one.Actions[i] = coresim.Action{Kind: coresim.ActTimeout, Member: a.Member}
 			sh.try(one)
 		}
 	}
@@ -69,7 +69,7 @@ func (sh *shrinker) merge() {
 // has the same Kind and Member.
 func (sh *shrinker) mergeNext(i int) bool {
 	a := sh.best.Actions[i]
-	if a.Kind != cluster.ActTick && a.Kind != cluster.ActWrite && a.Kind != cluster.ActApply {
+	if a.Kind != coresim.ActTick && a.Kind != coresim.ActWrite && a.Kind != coresim.ActApply {
 		return false
 	}
 	for j := i + 1; j < len(sh.best.Actions); j++ {
@@ -93,19 +93,19 @@ func (s *Schedule) merged() *Schedule {
 	for i := range s.Actions {
 		a := s.Actions[i]
 		at := a.Member
-		if a.Kind == cluster.ActDeliver {
+		if a.Kind == coresim.ActDeliver {
 			at = a.Message.To
 		}
 		if at == 0 {
 			clear(last)
 		}
 		place, found := last[at]
-		if a.Kind == cluster.ActTick && found {
+		if a.Kind == coresim.ActTick && found {
 			c.Actions[place].N += a.N
 			continue
 		}
 		delete(last, at)
-		if a.Kind == cluster.ActTick && at != 0 {
+		if a.Kind == coresim.ActTick && at != 0 {
 			last[at] = len(c.Actions)
 		}
 		c.Actions = append(c.Actions, a)
@@ -119,7 +119,7 @@ func (sh *shrinker) numbers() {
 	}
 	for i := 0; i < len(sh.best.Actions) && !sh.done(); i++ {
 		switch sh.best.Actions[i].Kind {
-		case cluster.ActTick, cluster.ActLate, cluster.ActResume, cluster.ActCrash, cluster.ActCompact, cluster.ActRestart:
+		case coresim.ActTick, coresim.ActLate, coresim.ActResume, coresim.ActCrash, coresim.ActCompact, coresim.ActRestart:
 			sh.number(i)
 		}
 	}
@@ -169,13 +169,13 @@ func (sh *shrinker) sameTime() bool {
 func (s *Schedule) inStep() []*Schedule {
 	var ids []uint64
 	for i := range s.Actions {
-		if a := &s.Actions[i]; a.Kind == cluster.ActTick && !slices.Contains(ids, a.Member) {
+		if a := &s.Actions[i]; a.Kind == coresim.ActTick && !slices.Contains(ids, a.Member) {
 			ids = append(ids, a.Member)
 		}
 	}
 	var steps []*Schedule
 	for _, id := range ids {
-		steps = append(steps, s.retimed(func(a *cluster.Action) uint64 {
+		steps = append(steps, s.retimed(func(a *coresim.Action) uint64 {
 			if a.Member == id {
 				return a.N
 			}
@@ -184,7 +184,7 @@ func (s *Schedule) inStep() []*Schedule {
 	}
 	for most := range uint64(len(ids)) {
 		var ticks uint64
-		steps = append(steps, s.retimed(func(a *cluster.Action) uint64 {
+		steps = append(steps, s.retimed(func(a *coresim.Action) uint64 {
 			ticks += a.N
 			n := ticks / (most + 1)
 			ticks -= n * (most + 1)
@@ -196,16 +196,16 @@ func (s *Schedule) inStep() []*Schedule {
 
 // retimed replaces each ActTick a of a single member with step(a) ticks of all members. It also
 // removes ActLate and ActTimeout, because they advance only one clock.
-func (s *Schedule) retimed(step func(*cluster.Action) uint64) *Schedule {
-	return s.filtered(func(a *cluster.Action) bool {
+func (s *Schedule) retimed(step func(*coresim.Action) uint64) *Schedule {
+	return s.filtered(func(a *coresim.Action) bool {
 		switch a.Kind {
-		case cluster.ActTick:
+		case coresim.ActTick:
 			a.N = step(a)
 			a.Member = 0
 			return a.N > 0
-		case cluster.ActResume:
+		case coresim.ActResume:
 			a.N = 0 // the member gets only the ticks that it has missed
 		}
-		return a.Kind != cluster.ActLate && a.Kind != cluster.ActTimeout
+		return a.Kind != coresim.ActLate && a.Kind != coresim.ActTimeout
 	})
 }

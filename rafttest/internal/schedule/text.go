@@ -10,7 +10,7 @@ import (
 
 	"github.com/raft/raft/internal/sys/textfile"
 	"github.com/raft/raft/internal/testing/simrule"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 )
 
 // The text of a schedule consists of a title line, one line for each setting, an empty line, and
@@ -32,14 +32,14 @@ const scheduleTitle = "raft schedule 1"
 // ErrSchedule is matched by errors about the text of a schedule.
 var ErrSchedule = errors.New("rafttest: invalid schedule")
 
-func (s *Schedule) settings() []cluster.Setting {
-	return append([]cluster.Setting{
+func (s *Schedule) settings() []coresim.Setting {
+	return append([]coresim.Setting{
 		{Name: "breaks", Show: func() string { return quoteUnlessEmpty(string(s.Rule)) }, Read: func(v string) error {
 			rule, err := strconv.Unquote(v)
 			s.Rule = simrule.Rule(rule)
 			return err
 		}},
-		cluster.FlagOf("fair", &s.Fair), {
+		coresim.FlagOf("fair", &s.Fair), {
 			Name: "impaired",
 			Show: func() string { return joinImpaired(s.Impaired) },
 			Read: func(v string) (err error) {
@@ -47,7 +47,7 @@ func (s *Schedule) settings() []cluster.Setting {
 				return err
 			},
 		},
-	}, cluster.Settings(&s.Setup)...)
+	}, coresim.Settings(&s.Setup)...)
 }
 
 func quoteUnlessEmpty(s string) string {
@@ -72,7 +72,7 @@ func parseImpaired(text string) (list []Impaired, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if how == "" || !slices.Contains(cluster.ImpairmentNames[:], how) {
+		if how == "" || !slices.Contains(coresim.ImpairmentNames[:], how) {
 			return nil, fmt.Errorf("unknown impairment %q: must be down, deaf, mute or stalled", how)
 		}
 		list = append(list, Impaired{Member: n, How: how})
@@ -134,15 +134,15 @@ func Parse(r io.Reader) (*Schedule, error) {
 			head = false
 		case head:
 			name, value, _ := strings.Cut(text, ": ")
-			i := slices.IndexFunc(settings, func(set cluster.Setting) bool { return set.Name == name })
+			i := slices.IndexFunc(settings, func(set coresim.Setting) bool { return set.Name == name })
 			if i < 0 {
 				err = unknownSetting(name, settings)
 			} else {
 				err = settings[i].Read(value)
 			}
 		default:
-			var a cluster.Action
-			if a, err = cluster.ParseAction(text); err == nil {
+			var a coresim.Action
+			if a, err = coresim.ParseAction(text); err == nil {
 				s.Actions = append(slices.Grow(s.Actions, lines-len(s.Actions)), a)
 			}
 		}
@@ -169,7 +169,7 @@ func countLines(text string) (n int) {
 	return n
 }
 
-func unknownSetting(name string, settings []cluster.Setting) error {
+func unknownSetting(name string, settings []coresim.Setting) error {
 	var names []string
 	for _, set := range settings {
 		names = append(names, set.Name)

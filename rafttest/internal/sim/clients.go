@@ -4,13 +4,13 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 )
 
 // client sends a request only after the previous one was answered or has timed out.
 type client struct {
 	// op is the current operation, which began at time asked. If there is none, op.Number is 0.
-	op    cluster.Request
+	op    coresim.Request
 	asked uint64
 }
 
@@ -18,7 +18,7 @@ type client struct {
 const maxClientTimeout = 400_000
 
 func (s *simulation) startClients() {
-	s.clients = make([]client, 3+s.rng.IntN(cluster.MaxClients-2))
+	s.clients = make([]client, 3+s.rng.IntN(coresim.MaxClients-2))
 	s.clientTimeout = maxClientTimeout >> s.rng.IntN(4)
 	s.maxRestartDelay = 500_000 >> s.rng.IntN(7)
 	for i := range s.clients {
@@ -40,18 +40,18 @@ func (s *simulation) clientTurn(e *event) {
 	}
 	s.maybeFlood(m, uint16(e.a))
 	s.nextOp++
-	cl.op = cluster.Request{Client: uint16(e.a), Number: s.nextOp}
+	cl.op = coresim.Request{Client: uint16(e.a), Number: s.nextOp}
 	cl.asked = e.at
 	data := cl.op.AppendTo(nil)
-	kind := cluster.ActPropose
+	kind := coresim.ActPropose
 	if s.rng.IntN(2) == 0 {
-		kind = cluster.ActRead
+		kind = coresim.ActRead
 		data = append(data, s.workload.Question(s.rng, s.nextOp)...)
 	} else {
 		data = append(data, s.workload.Command(s.rng, s.nextOp)...)
 	}
-	a := &cluster.Action{Kind: kind, Member: m.ID, Data: data}
-	if kind == cluster.ActPropose {
+	a := &coresim.Action{Kind: kind, Member: m.ID, Data: data}
+	if kind == coresim.ActPropose {
 		a.N = s.nextOp % 2 // every second command may take effect only in the current term
 	}
 	s.do(a)
@@ -63,23 +63,23 @@ var floodedWindows = []int{19, 41}
 
 // maybeFlood sometimes fills most of a leader's window at once, which the clients' operations are
 // too few for. The proposals have the number 0, so state machines and the history ignore them.
-func (s *simulation) maybeFlood(m *cluster.Member, client uint16) {
+func (s *simulation) maybeFlood(m *coresim.Member, client uint16) {
 	window := s.c.Setup.MaxInflightMsgs
 	if s.calm || !slices.Contains(floodedWindows, window) || m.Status().RaftState != raft.StateLeader || !s.chance(0.03) {
 		return
 	}
 	for range window {
-		s.do(&cluster.Action{Kind: cluster.ActPropose, Member: m.ID, Data: cluster.Request{Client: client}.AppendTo(nil)})
+		s.do(&coresim.Action{Kind: coresim.ActPropose, Member: m.ID, Data: coresim.Request{Client: client}.AppendTo(nil)})
 	}
 }
 
 // server returns the member that a client sends its request to, or nil. Half of the time, server
 // chooses a member that considers itself the leader.
-func (s *simulation) server() *cluster.Member {
+func (s *simulation) server() *coresim.Member {
 	if s.rng.IntN(2) == 0 {
 		return s.anyUp()
 	}
-	var lead *cluster.Member
+	var lead *coresim.Member
 	n := 0
 	for _, m := range s.c.Members {
 		if m.Up() && m.Status().RaftState == raft.StateLeader {
@@ -96,7 +96,7 @@ func (s *simulation) server() *cluster.Member {
 }
 
 // Answered records that a client's request has ended. The client may then send its next one.
-func (s *simulation) Answered(op cluster.Request) {
+func (s *simulation) Answered(op coresim.Request) {
 	if int(op.Client) < len(s.clients) && s.clients[op.Client].op == op {
 		s.clients[op.Client].op.Number = 0
 	}

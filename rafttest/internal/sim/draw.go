@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 )
 
 // drawFaults draws the rates of faults. Each fault is absent for some seeds, because one fault can
@@ -58,7 +58,7 @@ func DrawFaults(seed uint64) *Faults {
 
 // drawRun draws the setup and the faults of a seed. It also returns the source of random numbers
 // for the rest of the run.
-func drawRun(seed uint64) (*rand.Rand, *cluster.Setup, *Faults) {
+func drawRun(seed uint64) (*rand.Rand, *coresim.Setup, *Faults) {
 	r := rand.New(rand.NewPCG(seed, 0x5eed))
 	s, f := drawSetup(r), drawFaults(r)
 	// These settings are computed from the seed, not drawn from r. An additional draw would shift
@@ -96,7 +96,7 @@ func drawRun(seed uint64) (*rand.Rand, *cluster.Setup, *Faults) {
 
 // drawReads draws the faults of reads. Slow reads are rarer without BackgroundFetch, where they act
 // like pauses.
-func (f *Faults) drawReads(r *rand.Rand, s *cluster.Setup) {
+func (f *Faults) drawReads(r *rand.Rand, s *coresim.Setup) {
 	share := 0.2
 	if s.BackgroundFetch {
 		share = 0.8
@@ -109,21 +109,21 @@ func (f *Faults) drawReads(r *rand.Rand, s *cluster.Setup) {
 	}
 }
 
-const allEpochs = cluster.DropEpochOfAppends | cluster.DropEpochOfSnapshots | cluster.DropEpochOfHeartbeats |
-	cluster.DropEpochOfOthers
+const allEpochs = coresim.DropEpochOfAppends | coresim.DropEpochOfSnapshots | coresim.DropEpochOfHeartbeats |
+	coresim.DropEpochOfOthers
 
 // epochDrops are the values of Setup.DropEpoch from which Faults.DropEpoch chooses.
 var epochDrops = [...]int{
-	cluster.DropEpochOfAppends,
-	cluster.DropEpochOfAppends | cluster.DropEpochOfSnapshots | cluster.DropEpochSometimes,
-	cluster.DropEpochOfHeartbeats,
-	cluster.DropEpochOfHeartbeats | cluster.DropEpochOfOthers,
+	coresim.DropEpochOfAppends,
+	coresim.DropEpochOfAppends | coresim.DropEpochOfSnapshots | coresim.DropEpochSometimes,
+	coresim.DropEpochOfHeartbeats,
+	coresim.DropEpochOfHeartbeats | coresim.DropEpochOfOthers,
 	allEpochs,
-	allEpochs | cluster.DropEpochSometimes,
+	allEpochs | coresim.DropEpochSometimes,
 }
 
 // storm changes the faults so that leaders change before they finish any work.
-func (f *Faults) storm(r *rand.Rand, s *cluster.Setup) {
+func (f *Faults) storm(r *rand.Rand, s *coresim.Setup) {
 	f.Drop = max(f.Drop, 0.4*r.Float64()*float64(r.IntN(2)))
 	f.Delay = time.Duration(r.IntN(120)) * time.Millisecond
 	f.Crash = 6 * r.Float64()
@@ -140,7 +140,7 @@ func (f *Faults) storm(r *rand.Rand, s *cluster.Setup) {
 
 // leases changes the faults to provoke two situations: a leader is cut off while the other members
 // stay connected, and a member restarts before the leader's lease has expired.
-func (f *Faults) leases(r *rand.Rand, s *cluster.Setup) {
+func (f *Faults) leases(r *rand.Rand, s *coresim.Setup) {
 	s.LeaseReads = true
 	s.DisableCheckQuorum = false
 	s.HeartbeatTick = 1 + r.IntN(5)
@@ -158,7 +158,7 @@ func (f *Faults) leases(r *rand.Rand, s *cluster.Setup) {
 
 // stragglers changes the faults so that members with conflicting logs get snapshots. For that, some
 // members are cut off and go on appending entries, while the others compact their whole logs.
-func (f *Faults) stragglers(r *rand.Rand, s *cluster.Setup) {
+func (f *Faults) stragglers(r *rand.Rand, s *coresim.Setup) {
 	f.Partition = 2 + 4*r.Float64()
 	f.Compact = 30 + 60*r.Float64()
 	f.Crash = 2 * r.Float64()
@@ -187,9 +187,9 @@ func (f *Faults) handovers(r *rand.Rand) {
 	f.Compact *= float64(r.IntN(2))
 }
 
-func drawSetup(r *rand.Rand) *cluster.Setup {
+func drawSetup(r *rand.Rand) *coresim.Setup {
 	one := func(n int) bool { return r.IntN(n) == 0 }
-	s := &cluster.Setup{Members: []int{1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 7}[r.IntN(11)]}
+	s := &coresim.Setup{Members: []int{1, 2, 3, 3, 3, 3, 3, 4, 5, 5, 7}[r.IntN(11)]}
 	if one(3) {
 		s.HeartbeatTick = 2 + r.IntN(3)
 	}
@@ -225,9 +225,9 @@ func drawSetup(r *rand.Rand) *cluster.Setup {
 
 // bound limits the faults if leases are used. It lowers Drift to what the leases allow, and turns
 // off Burst, Starve, TickPairs and OtherOptions.
-func (f *Faults) bound(s *cluster.Setup) {
+func (f *Faults) bound(s *coresim.Setup) {
 	if s.LeaseReads {
-		f.Drift = min(f.Drift, cluster.MostDrift(s))
+		f.Drift = min(f.Drift, coresim.MostDrift(s))
 		f.Burst = 0
 		f.Starve = 0
 		f.OtherOptions = 0

@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/marks"
 	"github.com/raft/raft/rafttest/trace"
 )
@@ -79,14 +79,14 @@ func (s *simulation) faultTurn(e *event) {
 }
 
 // victim returns a random running member, or nil if there is none. It prefers the leader.
-func (s *simulation) victim() *cluster.Member {
+func (s *simulation) victim() *coresim.Member {
 	if lead := s.c.Leader(); lead != nil && s.rng.IntN(3) == 0 {
 		return lead
 	}
 	return s.anyUp()
 }
 
-func (s *simulation) inject(kind uint64, m *cluster.Member) {
+func (s *simulation) inject(kind uint64, m *coresim.Member) {
 	switch kind {
 	case faultPartition:
 		s.partition()
@@ -129,12 +129,12 @@ func (s *simulation) inject(kind uint64, m *cluster.Member) {
 }
 
 // disturb performs the mild faults: irregular clocks, and requests of an operator.
-func (s *simulation) disturb(kind uint64, m *cluster.Member) {
+func (s *simulation) disturb(kind uint64, m *coresim.Member) {
 	switch kind {
 	case faultBurst:
 		n := 1 + s.rng.Uint64N(40)
 		if !s.hostOf(m).frozen {
-			s.do(&cluster.Action{Kind: []cluster.ActionKind{cluster.ActTick, cluster.ActLate}[s.rng.IntN(2)], Member: m.ID, N: n})
+			s.do(&coresim.Action{Kind: []coresim.ActionKind{coresim.ActTick, coresim.ActLate}[s.rng.IntN(2)], Member: m.ID, N: n})
 			s.c.Mark(marks.ClockJumped)
 		}
 	case faultStarve:
@@ -144,20 +144,20 @@ func (s *simulation) disturb(kind uint64, m *cluster.Member) {
 	case faultChange:
 		s.change()
 	case faultTransfer:
-		s.do(&cluster.Action{Kind: cluster.ActTransfer, Member: m.ID, Target: s.anyID()})
+		s.do(&coresim.Action{Kind: coresim.ActTransfer, Member: m.ID, Target: s.anyID()})
 		if s.rng.IntN(3) == 0 { // override that transfer with a second one
-			s.do(&cluster.Action{Kind: cluster.ActTransfer, Member: m.ID, Target: s.absent()})
+			s.do(&coresim.Action{Kind: coresim.ActTransfer, Member: m.ID, Target: s.absent()})
 		}
 	case faultCompact:
-		s.do(&cluster.Action{Kind: cluster.ActCompact, Member: m.ID, N: s.rng.Uint64N(4) * s.rng.Uint64N(6)})
+		s.do(&coresim.Action{Kind: coresim.ActCompact, Member: m.ID, N: s.rng.Uint64N(4) * s.rng.Uint64N(6)})
 	case faultPoke:
-		s.do(&cluster.Action{Kind: []cluster.ActionKind{cluster.ActCampaign, cluster.ActForget}[s.rng.IntN(2)], Member: m.ID})
+		s.do(&coresim.Action{Kind: []coresim.ActionKind{coresim.ActCampaign, coresim.ActForget}[s.rng.IntN(2)], Member: m.ID})
 	}
 }
 
 // damageDisk destroys or damages a member's disk, if the other members can commit entries without
 // this member.
-func (s *simulation) damageDisk(kind uint64, m *cluster.Member) {
+func (s *simulation) damageDisk(kind uint64, m *coresim.Member) {
 	conf := s.c.Newest()
 	if len(conf.GetVotersOutgoing()) > 0 || m.Disk.Last() == 0 || s.changing() {
 		return
@@ -174,13 +174,13 @@ func (s *simulation) damageDisk(kind uint64, m *cluster.Member) {
 	}
 	s.crash(m)
 	if kind == faultLoseDisk {
-		s.do(&cluster.Action{Kind: cluster.ActLose, Member: m.ID})
+		s.do(&coresim.Action{Kind: coresim.ActLose, Member: m.ID})
 		s.c.Mark(marks.DiskLost)
 		return
 	}
 	stored := m.Disk.Last() - m.Disk.Start.Index
 	index := m.Disk.Last() - s.rng.Uint64N(stored+1)
-	s.do(&cluster.Action{Kind: cluster.ActCorrupt, Member: m.ID, N: index})
+	s.do(&coresim.Action{Kind: coresim.ActCorrupt, Member: m.ID, N: index})
 	s.c.Mark(marks.EntryOnDiskDamaged)
 	s.restartSoon(m)
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft/internal/testing/simrule"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/marks"
 	"github.com/raft/raft/rafttest/trace"
 )
@@ -38,7 +38,7 @@ func (s *simulation) stayWithHangingReads() {
 	s.c.Note(trace.Phase, "the reads of member %d never end", lead.ID)
 	s.hostOf(lead).readsHang = true
 	for _, id := range lagging {
-		s.c.Member(id).Impaired = cluster.Unimpaired
+		s.c.Member(id).Impaired = coresim.Unimpaired
 		s.restart(s.c.Member(id))
 	}
 	if s.chance(0.5) {
@@ -47,7 +47,7 @@ func (s *simulation) stayWithHangingReads() {
 	goal := lead.Status().LastIndex + 1
 	lags := func(id uint64) bool { return s.c.Member(id).Applied < goal }
 	if !s.Wait(hangBound, func() bool { return !slices.ContainsFunc(lagging, lags) }) {
-		s.c.Fail(&cluster.Violation{Rule: simrule.Progress, Members: []uint64{lead.ID},
+		s.c.Fail(&coresim.Violation{Rule: simrule.Progress, Members: []uint64{lead.ID},
 			Detail: fmt.Sprintf("members %v do not all apply index %d while the disk reads of the leader, member %d, hang; "+
 				"the cluster must still commit", lagging, goal, lead.ID)})
 	} else if len(lead.Fetches) > 0 {
@@ -56,7 +56,7 @@ func (s *simulation) stayWithHangingReads() {
 }
 
 // healthyFollowers returns those of ids, in random order.
-func (s *simulation) healthyFollowers(lead *cluster.Member, ids []uint64) []uint64 {
+func (s *simulation) healthyFollowers(lead *coresim.Member, ids []uint64) []uint64 {
 	ids = slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return id == lead.ID || !s.c.Member(id).Healthy() })
 	s.rng.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
 	return ids
@@ -71,7 +71,7 @@ func (s *simulation) crashMinority(ids []uint64) (down, rest []uint64) {
 		}
 		down = append(down, id)
 		s.crash(s.c.Member(id))
-		s.c.Member(id).Impaired = cluster.Down
+		s.c.Member(id).Impaired = coresim.Down
 	}
 	return down, rest
 }

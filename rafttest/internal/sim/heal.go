@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/raftpb"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/marks"
 	"github.com/raft/raft/rafttest/internal/schedule"
 	"github.com/raft/raft/rafttest/trace"
@@ -27,14 +27,14 @@ func (s *simulation) heal() (whole bool) {
 	for _, m := range s.c.Members {
 		if slices.Contains(rest, m.ID) {
 			s.impair(m)
-			how := cluster.ImpairmentNames[m.Impaired]
+			how := coresim.ImpairmentNames[m.Impaired]
 			s.impaired = append(s.impaired, schedule.Impaired{Member: m.ID, How: how})
 			s.c.Note(trace.Phase, "member %d stays %s", m.ID, how)
 		}
 	}
 	for _, m := range s.c.Members {
 		switch h := s.hostOf(m); {
-		case m.Impaired == cluster.Down:
+		case m.Impaired == coresim.Down:
 		case m.Up():
 			s.resume(m, h)
 		case m.Sound() && !m.Removed:
@@ -44,7 +44,7 @@ func (s *simulation) heal() (whole bool) {
 	recovered := s.recover()
 	s.net.healAll()
 	for _, m := range s.c.Members {
-		m.Impaired = cluster.Unimpaired
+		m.Impaired = coresim.Unimpaired
 		s.planWork(m)
 	}
 	return recovered && rest == nil
@@ -55,11 +55,11 @@ func (s *simulation) recover() (recovered bool) {
 		s.c.Mark(marks.TooManyDisksLost)
 		return false
 	}
-	r := cluster.Recovery{Driver: s, C: s.c, SettleBound: 60, ProgressBound: 20, Attempts: 3}
-	if slices.ContainsFunc(s.c.Members, func(m *cluster.Member) bool { return m.Impaired == cluster.Deaf }) {
+	r := coresim.Recovery{Driver: s, C: s.c, SettleBound: 60, ProgressBound: 20, Attempts: 3}
+	if slices.ContainsFunc(s.c.Members, func(m *coresim.Member) bool { return m.Impaired == coresim.Deaf }) {
 		r.Attempts = 12
 	}
-	_, recovered = r.Run(cluster.RecoveryPhases)
+	_, recovered = r.Run(coresim.RecoveryPhases)
 	if recovered {
 		s.c.Mark(marks.ClusterCameToRest)
 	}
@@ -67,7 +67,7 @@ func (s *simulation) recover() (recovered bool) {
 }
 
 func (s *simulation) Wait(n int, done func() bool) bool {
-	longestTimeout := 2 * uint64(s.c.Setup.ElectionTick) * uint64(cluster.TickLength.Microseconds())
+	longestTimeout := 2 * uint64(s.c.Setup.ElectionTick) * uint64(coresim.TickLength.Microseconds())
 	for range 4 * n {
 		s.runUntil(s.c.Now + longestTimeout/4)
 		if s.c.Violation != nil {
@@ -80,7 +80,7 @@ func (s *simulation) Wait(n int, done func() bool) bool {
 	return false
 }
 
-func (s *simulation) Request(a cluster.Action) { s.do(&a) }
+func (s *simulation) Request(a coresim.Action) { s.do(&a) }
 
 func (s *simulation) Ask() {
 	if s.silent {
@@ -97,26 +97,26 @@ func (s *simulation) Silence() { s.silent = true }
 //
 // If CheckQuorum is off, impair always chooses down. The reason is that a deaf, mute or stalled
 // leader would never step down.
-func (s *simulation) impair(m *cluster.Member) {
-	m.Impaired = cluster.Down
+func (s *simulation) impair(m *coresim.Member) {
+	m.Impaired = coresim.Down
 	if m.Up() && !s.c.Setup.DisableCheckQuorum {
-		m.Impaired = cluster.Down + cluster.Impairment(s.rng.IntN(int(cluster.Impairments-cluster.Down)))
+		m.Impaired = coresim.Down + coresim.Impairment(s.rng.IntN(int(coresim.Impairments-coresim.Down)))
 	}
 	switch m.Impaired {
-	case cluster.Down:
+	case coresim.Down:
 		if m.Up() {
 			s.crash(m)
 		}
-	case cluster.Deaf, cluster.Mute:
+	case coresim.Deaf, coresim.Mute:
 		for _, other := range s.c.Members {
-			if m.Impaired == cluster.Deaf {
+			if m.Impaired == coresim.Deaf {
 				s.net.cutLink(other.ID, m.ID)
 			} else {
 				s.net.cutLink(m.ID, other.ID)
 			}
 		}
 		s.c.Mark(marks.MemberStaysDeafOrMute)
-	case cluster.Stalled:
+	case coresim.Stalled:
 		s.c.Mark(marks.DiskStalled)
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/marks"
 )
 
@@ -35,7 +35,7 @@ type host struct {
 	// readsHang: new fetches never end.
 	readsHang bool
 	// waiting are the messages that arrived while the member was suspended.
-	waiting []*cluster.Packet
+	waiting []*coresim.Packet
 	// begun is the number of writes that were pending when the last evWrite was planned.
 	begun int
 	// crashes is the number of crashes left in a crash loop.
@@ -43,7 +43,7 @@ type host struct {
 }
 
 // host resets the host of a member that has just started, and plans its first tick.
-func (s *simulation) host(m *cluster.Member) {
+func (s *simulation) host(m *coresim.Member) {
 	for len(s.hosts) < int(m.ID) {
 		s.hosts = append(s.hosts, host{})
 	}
@@ -65,14 +65,14 @@ func (s *simulation) drawTickInterval() uint64 {
 	if s.c.Setup.LeaseReads {
 		off = max(-0.5, min(3*off, 0.5))
 	}
-	return uint64(float64(cluster.TickLength.Microseconds()) * (1 + s.faults.Drift*off))
+	return uint64(float64(coresim.TickLength.Microseconds()) * (1 + s.faults.Drift*off))
 }
 
-func (s *simulation) hostOf(m *cluster.Member) *host { return &s.hosts[m.ID-1] }
+func (s *simulation) hostOf(m *coresim.Member) *host { return &s.hosts[m.ID-1] }
 
 // current returns the member of an event, and its host. It returns false if the event is outdated:
 // the member is down, or has restarted since the event was planned.
-func (s *simulation) current(e *event) (*cluster.Member, *host, bool) {
+func (s *simulation) current(e *event) (*coresim.Member, *host, bool) {
 	m, h := s.c.Member(e.a), &s.hosts[e.a-1]
 	return m, h, m.Up() && h.starts == e.b
 }
@@ -97,22 +97,22 @@ func (s *simulation) tickHost(e *event) {
 		h.missed++
 	case h.starved:
 	case !h.pairs:
-		s.do(&cluster.Action{Kind: cluster.ActTick, Member: m.ID, N: 1})
+		s.do(&coresim.Action{Kind: coresim.ActTick, Member: m.ID, N: 1})
 	case h.firstOfPair:
 		h.firstOfPair = false
-		s.do(&cluster.Action{Kind: cluster.ActLate, Member: m.ID, N: 2})
+		s.do(&coresim.Action{Kind: coresim.ActLate, Member: m.ID, N: 2})
 	default:
 		h.firstOfPair = true
 	}
 }
 
 // planWork plans when a member finishes its next write, its next batch of committed entries, and its reads.
-func (s *simulation) planWork(m *cluster.Member) {
+func (s *simulation) planWork(m *coresim.Member) {
 	if !m.Up() {
 		return
 	}
 	h := s.hostOf(m)
-	if len(m.Disk.Writes) > 0 && !h.writing && m.Impaired != cluster.Stalled {
+	if len(m.Disk.Writes) > 0 && !h.writing && m.Impaired != coresim.Stalled {
 		h.writing = true
 		h.begun = len(m.Disk.Writes)
 		if !s.calm && s.chance(s.faults.CrashMidway) {
@@ -137,7 +137,7 @@ func (s *simulation) work(mean time.Duration) uint64 {
 
 // awake returns the member of an event, and its host. It returns false if the member is down, has
 // restarted since the event was planned, or is suspended. A suspended member gets the event later.
-func (s *simulation) awake(e *event) (*cluster.Member, *host, bool) {
+func (s *simulation) awake(e *event) (*coresim.Member, *host, bool) {
 	m, h, ok := s.current(e)
 	if ok && h.frozen {
 		later := *e
@@ -162,14 +162,14 @@ func (s *simulation) finishWrite(e *event) {
 		return
 	}
 	h.writing = false
-	if m.Impaired == cluster.Stalled {
+	if m.Impaired == coresim.Stalled {
 		return
 	}
 	n := s.oneOrAll(len(m.Disk.Writes))
 	if s.slowWrite > 0 {
 		n = uint64(h.begun) // one sync covers the writes before it
 	}
-	s.do(&cluster.Action{Kind: cluster.ActWrite, Member: m.ID, N: n})
+	s.do(&coresim.Action{Kind: coresim.ActWrite, Member: m.ID, N: n})
 }
 
 func (s *simulation) finishApply(e *event) {
@@ -178,16 +178,16 @@ func (s *simulation) finishApply(e *event) {
 		return
 	}
 	h.applying = false
-	s.do(&cluster.Action{Kind: cluster.ActApply, Member: m.ID, N: s.oneOrAll(len(m.Batches))})
+	s.do(&coresim.Action{Kind: coresim.ActApply, Member: m.ID, N: s.oneOrAll(len(m.Batches))})
 }
 
 // crash stops a member now. A random part of its pending writes reaches the disk.
-func (s *simulation) crash(m *cluster.Member) {
+func (s *simulation) crash(m *coresim.Member) {
 	var units uint64
 	for i := range m.Disk.Writes {
 		units += m.Disk.Writes[i].Units()
 	}
-	s.do(&cluster.Action{Kind: cluster.ActCrash, Member: m.ID, N: s.rng.Uint64N(units + 1)})
+	s.do(&coresim.Action{Kind: coresim.ActCrash, Member: m.ID, N: s.rng.Uint64N(units + 1)})
 	h := s.hostOf(m)
 	h.starts++
 	h.thaw()
@@ -198,19 +198,19 @@ func (s *simulation) crash(m *cluster.Member) {
 }
 
 // restartSoon plans the restart of a member that is down, as a process supervisor does.
-func (s *simulation) restartSoon(m *cluster.Member) {
+func (s *simulation) restartSoon(m *coresim.Member) {
 	s.restartLater(m, 1_000+s.rng.Uint64N(s.maxRestartDelay))
 }
 
 // restartStopped plans the restart of a member that has stopped by itself.
-func (s *simulation) restartStopped(m *cluster.Member) {
+func (s *simulation) restartStopped(m *coresim.Member) {
 	h := s.hostOf(m)
 	h.starts++
 	h.thaw()
 	s.restartSoon(m)
 }
 
-func (s *simulation) restartLater(m *cluster.Member, after uint64) {
+func (s *simulation) restartLater(m *coresim.Member, after uint64) {
 	s.queue.push(event{at: s.c.Now + after, kind: evRestart, a: m.ID, b: s.hostOf(m).starts})
 }
 
@@ -218,7 +218,7 @@ func (s *simulation) restartHost(e *event) {
 	id, startsWhenPlanned := e.a, e.b
 	m, h := s.c.Member(id), &s.hosts[id-1]
 	alreadyRestarted := m.Up() || h.starts != startsWhenPlanned
-	staysDown := m.Lost || m.Impaired == cluster.Down
+	staysDown := m.Lost || m.Impaired == coresim.Down
 	if alreadyRestarted || staysDown {
 		return
 	}
@@ -231,24 +231,24 @@ func (s *simulation) restartHost(e *event) {
 	}
 }
 
-func (s *simulation) restart(m *cluster.Member) {
+func (s *simulation) restart(m *coresim.Member) {
 	var options uint64
 	if !s.calm && s.chance(s.faults.OtherOptions) {
-		options = cluster.RestartOtherPreVote
+		options = coresim.RestartOtherPreVote
 		s.c.Mark(marks.MemberRestartedWithOtherOptions)
 	}
-	s.do(&cluster.Action{Kind: cluster.ActRestart, Member: m.ID, N: options})
+	s.do(&coresim.Action{Kind: coresim.ActRestart, Member: m.ID, N: options})
 	if m.Up() {
 		s.c.Mark(marks.MemberRestarted)
 	}
 }
 
-func (s *simulation) freeze(m *cluster.Member, length uint64) {
+func (s *simulation) freeze(m *coresim.Member, length uint64) {
 	h := s.hostOf(m)
 	if h.frozen {
 		return
 	}
-	s.do(&cluster.Action{Kind: cluster.ActPause, Member: m.ID})
+	s.do(&coresim.Action{Kind: coresim.ActPause, Member: m.ID})
 	h.frozen, h.frozenAt = true, s.c.Now
 	s.queue.push(event{at: s.c.Now + length, kind: evResume, a: m.ID, b: h.starts})
 	s.c.Mark(marks.MemberPaused)
@@ -265,7 +265,7 @@ func (s *simulation) resumeHost(e *event) {
 //
 // A leader always gets the ticks first. If it got the messages first, it would not know that its
 // lease has expired, and could serve stale reads.
-func (s *simulation) resume(m *cluster.Member, h *host) {
+func (s *simulation) resume(m *coresim.Member, h *host) {
 	h.starved = false
 	if !h.frozen {
 		return
@@ -280,7 +280,7 @@ func (s *simulation) resume(m *cluster.Member, h *host) {
 	if timeLast {
 		first = 0
 	}
-	s.do(&cluster.Action{Kind: cluster.ActResume, Member: m.ID, N: first})
+	s.do(&coresim.Action{Kind: coresim.ActResume, Member: m.ID, N: first})
 	waiting := h.waiting
 	h.thaw()
 	for _, p := range waiting {
@@ -291,7 +291,7 @@ func (s *simulation) resume(m *cluster.Member, h *host) {
 		}
 	}
 	if timeLast {
-		s.do(&cluster.Action{Kind: cluster.ActLate, Member: m.ID, N: missed})
+		s.do(&coresim.Action{Kind: coresim.ActLate, Member: m.ID, N: missed})
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/raftpb"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/marks"
 	"github.com/raft/raft/rafttest/trace"
 )
@@ -14,12 +14,12 @@ import (
 // network decides what happens to each message.
 type network struct {
 	// cut holds the cut links: if bit b-1 of cut[a] is set, messages from a to b are lost.
-	cut [cluster.MaxIDs + 1]uint64
+	cut [coresim.MaxIDs + 1]uint64
 	// last[a][b] is the arrival time of the latest ordered message from a to b (see arriveAfter).
-	last [cluster.MaxIDs + 1][cluster.MaxIDs + 1]uint64
+	last [coresim.MaxIDs + 1][coresim.MaxIDs + 1]uint64
 	// links has a factor for each link, and types has one for each message type. The fault rates
 	// for a message are multiplied by both of its factors.
-	links [cluster.MaxIDs + 1]float64
+	links [coresim.MaxIDs + 1]float64
 	types [32]float64
 	// healedAt is the time at which faults last ended. A message that was sent before healedAt is
 	// lost if it would arrive more than 0.2 seconds after healedAt.
@@ -46,10 +46,10 @@ func (n *network) cutLink(from, to uint64) { n.cut[from] |= 1 << (to - 1) }
 
 // linkOf returns the sender and the receiver of a message. The sender of a forwarded message is the
 // member that has forwarded it, not the member in From.
-func linkOf(p *cluster.Packet) (from, to uint64) { return p.Sender, p.Message.GetTo() }
+func linkOf(p *coresim.Packet) (from, to uint64) { return p.Sender, p.Message.GetTo() }
 
 // Sent decides what happens to a message that a member has sent.
-func (s *simulation) Sent(p *cluster.Packet) {
+func (s *simulation) Sent(p *coresim.Packet) {
 	s.messages++
 	m := p.Message
 	from, to := linkOf(p)
@@ -71,7 +71,7 @@ func (s *simulation) Sent(p *cluster.Packet) {
 		return
 	}
 	f := s.faults
-	scale := n.links[(from*7+to)%cluster.MaxIDs] * n.types[int(m.GetType())%len(n.types)]
+	scale := n.links[(from*7+to)%coresim.MaxIDs] * n.types[int(m.GetType())%len(n.types)]
 	if s.chance(f.Drop * scale) {
 		s.lose(p)
 		return
@@ -97,7 +97,7 @@ func (s *simulation) Sent(p *cluster.Packet) {
 
 // arriveAfter plans the arrival of a message. If ordered is set, the message does not overtake
 // earlier ordered messages from the same sender to the same receiver.
-func (s *simulation) arriveAfter(p *cluster.Packet, delay uint64, ordered bool) {
+func (s *simulation) arriveAfter(p *coresim.Packet, delay uint64, ordered bool) {
 	at := s.c.Now + delay
 	if ordered {
 		from, to := linkOf(p)
@@ -109,19 +109,19 @@ func (s *simulation) arriveAfter(p *cluster.Packet, delay uint64, ordered bool) 
 }
 
 // copyLater duplicates a message. The copy has its own delay.
-func (s *simulation) copyLater(p *cluster.Packet) {
-	s.do(p.Action(cluster.ActDuplicate))
+func (s *simulation) copyLater(p *coresim.Packet) {
+	s.do(p.Action(coresim.ActDuplicate))
 	s.c.Mark(marks.MessageDuplicated)
 }
 
 // lose drops a message. Sometimes it plans a report to the sender that messages may be lost.
-func (s *simulation) lose(p *cluster.Packet) {
+func (s *simulation) lose(p *coresim.Packet) {
 	from, to := linkOf(p)
-	s.do(p.Action(cluster.ActDrop))
+	s.do(p.Action(coresim.ActDrop))
 	s.c.Recycle(p)
 	s.c.Mark(marks.MessageLost)
 	if s.rng.IntN(4) == 0 {
-		s.queue.push(event{at: s.c.Now + s.rng.Uint64N(20_000), kind: evReport, report: cluster.ActUnreachable, a: from, b: to})
+		s.queue.push(event{at: s.c.Now + s.rng.Uint64N(20_000), kind: evReport, report: coresim.ActUnreachable, a: from, b: to})
 	}
 }
 
@@ -144,10 +144,10 @@ func (s *simulation) arrive(e *event) {
 	s.hand(p)
 }
 
-func (s *simulation) hand(p *cluster.Packet) {
+func (s *simulation) hand(p *coresim.Packet) {
 	m := s.c.Member(p.Message.GetTo())
 	up := m.Up()
-	s.do(p.Action(cluster.ActDeliver))
+	s.do(p.Action(coresim.ActDeliver))
 	s.c.Recycle(p)
 	if up && !m.Up() && !m.Lost { // the message made the member stop, so restart it
 		s.restartStopped(m)
@@ -156,7 +156,7 @@ func (s *simulation) hand(p *cluster.Packet) {
 
 // sendSnapshot sends a snapshot over a separate connection, and tells the sender whether the
 // snapshot arrives.
-func (s *simulation) sendSnapshot(p *cluster.Packet) {
+func (s *simulation) sendSnapshot(p *coresim.Packet) {
 	from, to := linkOf(p)
 	after := 200 + s.drawTime(2*s.faults.Delay)
 	if p.Copied {
@@ -164,9 +164,9 @@ func (s *simulation) sendSnapshot(p *cluster.Packet) {
 	}
 	failed := s.net.isCut(from, to) || (!s.calm && s.chance(s.faults.SnapshotLoss))
 	failed = failed || !s.c.Member(to).Up()
-	report := cluster.ActSnapshotDone
+	report := coresim.ActSnapshotDone
 	if failed {
-		report = cluster.ActSnapshotFailed
+		report = coresim.ActSnapshotFailed
 	}
 	s.queue.push(event{
 		at:     s.c.Now + after + s.rng.Uint64N(5_000),
@@ -176,7 +176,7 @@ func (s *simulation) sendSnapshot(p *cluster.Packet) {
 		b:      to,
 	})
 	if failed {
-		s.do(p.Action(cluster.ActDrop))
+		s.do(p.Action(coresim.ActDrop))
 		s.c.Recycle(p)
 		s.c.Mark(marks.SnapshotLost)
 		return
@@ -196,11 +196,11 @@ func (s *simulation) report(e *event) {
 	}
 	if m.Paused {
 		later := *e
-		later.at += uint64(cluster.TickLength.Microseconds())
+		later.at += uint64(coresim.TickLength.Microseconds())
 		s.queue.push(later)
 		return
 	}
-	s.do(&cluster.Action{Kind: e.report, Member: m.ID, Target: e.b})
+	s.do(&coresim.Action{Kind: e.report, Member: m.ID, Target: e.b})
 }
 
 // partition cuts links in one of several patterns that have revealed bugs in other systems.
@@ -264,7 +264,7 @@ func (s *simulation) healLater() {
 
 // partHalves partitions a joint configuration. One side has the leader and the newly added voters.
 // The other side has all old voters except the leader.
-func (s *simulation) partHalves(lead *cluster.Member) {
+func (s *simulation) partHalves(lead *coresim.Member) {
 	outgoing := lead.Config.GetVotersOutgoing()
 	for _, id := range s.c.Voting() {
 		onLeaderSide := id == lead.ID || !slices.Contains(outgoing, id)

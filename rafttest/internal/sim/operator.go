@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft/raftpb"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/marks"
 )
 
@@ -48,7 +48,7 @@ func (s *simulation) change() {
 			return
 		}
 	}
-	s.do(&cluster.Action{Kind: cluster.ActChange, Member: m.ID, Change: cc, N: bound})
+	s.do(&coresim.Action{Kind: coresim.ActChange, Member: m.ID, Change: cc, N: bound})
 	s.c.Mark(marks.ConfigurationChangeProposed)
 }
 
@@ -76,12 +76,12 @@ func (s *simulation) drawChange(conf *raftpb.ConfState) *raftpb.ConfChangeSingle
 		return &raftpb.ConfChangeSingle{Type: add, NodeId: all[s.rng.IntN(len(all))]}
 	case 2: // add a removed member again, unless its disk is lost
 		for _, m := range s.c.Members {
-			if m.Started && !m.Lost && !cluster.InConfig(conf, m.ID) && len(all) < cluster.MaxMembers {
+			if m.Started && !m.Lost && !coresim.InConfig(conf, m.ID) && len(all) < coresim.MaxMembers {
 				return &raftpb.ConfChangeSingle{Type: add, NodeId: m.ID}
 			}
 		}
 	}
-	if id := uint64(len(s.c.Members)) + 1; len(all) < cluster.MaxMembers-2 && id <= cluster.MaxIDs {
+	if id := uint64(len(s.c.Members)) + 1; len(all) < coresim.MaxMembers-2 && id <= coresim.MaxIDs {
 		return &raftpb.ConfChangeSingle{Type: add, NodeId: id}
 	}
 	return &raftpb.ConfChangeSingle{Type: raftpb.ConfChangeRemoveNode, NodeId: all[s.rng.IntN(len(all))]}
@@ -91,7 +91,7 @@ func (s *simulation) drawChange(conf *raftpb.ConfState) *raftpb.ConfChangeSingle
 func (s *simulation) drawReplacements(conf *raftpb.ConfState) (changes []*raftpb.ConfChangeSingle) {
 	voters := slices.Clone(conf.GetVoters())
 	next := uint64(len(s.c.Members)) + 1
-	room := min(cluster.MaxMembers-len(voters)-len(conf.GetLearners()), cluster.MaxIDs-int(next), len(voters))
+	room := min(coresim.MaxMembers-len(voters)-len(conf.GetLearners()), coresim.MaxIDs-int(next), len(voters))
 	if room < 1 {
 		return nil
 	}
@@ -107,7 +107,7 @@ func (s *simulation) drawReplacements(conf *raftpb.ConfState) (changes []*raftpb
 // Configured is called when a member has applied a configuration. It plans the start of the new
 // members. If the leader has applied a joint configuration, Configured sometimes also cuts the links
 // between the old and the new voters.
-func (s *simulation) Configured(m *cluster.Member) {
+func (s *simulation) Configured(m *coresim.Member) {
 	s.pendingStarts = append(s.pendingStarts, m.Config)
 	leadsJoint := s.c.Leader() == m && len(m.Config.GetVotersOutgoing()) > 0
 	if leadsJoint && !s.calm && s.chance(s.faults.Partition/4) {
@@ -124,7 +124,7 @@ func (s *simulation) startAdded() {
 		s.pendingStarts = s.pendingStarts[1:]
 		for _, id := range slices.Concat(conf.GetVoters(), conf.GetLearners()) {
 			if id == uint64(len(s.c.Members))+1 {
-				s.do(&cluster.Action{Kind: cluster.ActStart, Member: id})
+				s.do(&coresim.Action{Kind: coresim.ActStart, Member: id})
 				s.c.Mark(marks.MemberJoined)
 			} else if m := s.c.Member(id); m != nil && m.Removed && !m.Lost {
 				s.bringBack(m)
@@ -135,13 +135,13 @@ func (s *simulation) startAdded() {
 
 // bringBack starts a removed member that was added again. If MayBeEmptied allows it, the member
 // gets an empty disk in half of the cases.
-func (s *simulation) bringBack(m *cluster.Member) {
+func (s *simulation) bringBack(m *coresim.Member) {
 	s.c.Mark(marks.MemberRemovedAndAddedAgain)
 	if s.rng.IntN(2) == 0 || !s.c.MayBeEmptied(m) {
 		s.restart(m)
 		return
 	}
-	s.do(&cluster.Action{Kind: cluster.ActRestart, Member: m.ID, N: cluster.RestartEmpty})
+	s.do(&coresim.Action{Kind: coresim.ActRestart, Member: m.ID, N: coresim.RestartEmpty})
 	s.c.Mark(marks.MemberCameBackEmpty)
 	if s.c.Setup.DropEpoch != 0 && !s.calm {
 		s.repeatOldMessages(m.ID)
@@ -183,14 +183,14 @@ func (s *simulation) stopRemoved() {
 func (s *simulation) addAgain(conf *raftpb.ConfState) {
 	lead, configs := s.c.Leader(), s.c.Truth.Configs
 	size := len(conf.GetVoters()) + len(conf.GetVotersOutgoing()) + len(conf.GetLearners())
-	if s.calm || lead == nil || size >= cluster.MaxMembers {
+	if s.calm || lead == nil || size >= coresim.MaxMembers {
 		return
 	}
 	for _, m := range s.c.Members {
 		justRemoved := m.Removed && !m.Lost && m.RemovedAt == configs[len(configs)-1].Index
 		if justRemoved && s.rng.IntN(2) == 0 {
-			s.do(&cluster.Action{
-				Kind:   cluster.ActChange,
+			s.do(&coresim.Action{
+				Kind:   coresim.ActChange,
 				Member: lead.ID,
 				Change: &raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{
 					{Type: raftpb.ConfChangeAddNode, NodeId: m.ID},

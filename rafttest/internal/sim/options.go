@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/marks"
 )
 
@@ -23,13 +23,13 @@ type Options struct {
 	Faults *Faults
 	// Setup configures the cluster; nil means a random one. Options.Seed replaces Setup.Seed.
 	// Options.Members replaces Setup.Members, unless Options.Members is 0.
-	Setup *cluster.Setup
+	Setup *coresim.Setup
 
 	// NewStateMachine creates the state machine of one member; nil means a map from keys to values.
-	NewStateMachine func() cluster.StateMachine
+	NewStateMachine func() coresim.StateMachine
 	// Workload says what clients do, and which answers are right; nil means that clients write and
 	// read a few keys. If Workload is nil and NewStateMachine is set, answers are not checked.
-	Workload *cluster.Workload
+	Workload *coresim.Workload
 
 	// Marks, if set, counts interesting situations in the run, for example lost snapshots.
 	Marks *marks.Marks
@@ -130,7 +130,7 @@ func (f *Faults) Validate() error {
 			}
 		}
 		if reason != "" {
-			return &cluster.OptionError{Field: "Faults." + field.Name, Reason: reason}
+			return &coresim.OptionError{Field: "Faults." + field.Name, Reason: reason}
 		}
 	}
 	return nil

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/raft/raft/raftpb"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 )
 
 // Pulse shows other goroutines the progress of a run, and lets them stop the run. It has no other
@@ -21,13 +21,13 @@ type Pulse struct {
 // judging is the value of doing while the answers to the clients are checked, after the run.
 const judging = 0xff
 
-func (p *Pulse) begin(a *cluster.Action) {
+func (p *Pulse) begin(a *coresim.Action) {
 	if p == nil {
 		return
 	}
 	m := a.Message
 	from, to := m.From, a.Member
-	if sent := cluster.MessageOf(a); sent != nil {
+	if sent := coresim.MessageOf(a); sent != nil {
 		m.Type = sent.GetType()
 		from = sent.GetFrom()
 		to = sent.GetTo()
@@ -58,7 +58,7 @@ func (p *Pulse) Judging() bool { return p.doing.Load() == judging }
 // Doing describes the last action started.
 func (p *Pulse) Doing() string {
 	doing := p.doing.Load()
-	kind := cluster.ActionKind(doing)
+	kind := coresim.ActionKind(doing)
 	from := doing >> 16 & 0xff
 	to := doing >> 24 & 0xff
 	switch kind {
@@ -66,7 +66,7 @@ func (p *Pulse) Doing() string {
 		return "the start of the cluster"
 	case judging:
 		return "the responses to the clients are being checked"
-	case cluster.ActDeliver, cluster.ActDrop, cluster.ActDuplicate:
+	case coresim.ActDeliver, coresim.ActDrop, coresim.ActDuplicate:
 		return kind.String() + " " + itoa(from) + "->" + itoa(to) + " " + raftpb.MessageType(doing>>8&0xff).String()
 	}
 	if to == 0 {

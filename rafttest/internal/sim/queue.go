@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 )
 
 type eventKind uint8
@@ -32,10 +32,10 @@ type event struct {
 	// seq numbers the events as they are planned. Events at the same time happen in this order.
 	seq    uint64
 	kind   eventKind
-	report cluster.ActionKind // for evReport: what the sender learns
+	report coresim.ActionKind // for evReport: what the sender learns
 	a, b   uint64             // arguments, such as a member's id; their meaning depends on the kind
 	fetch  uint64             // for evFetch and evFetched: the OpenFetch.Number
-	packet *cluster.Packet
+	packet *coresim.Packet
 }
 
 // queue holds the planned events. It is a heap in which each node has four children.

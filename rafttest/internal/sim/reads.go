@@ -3,13 +3,13 @@ package sim
 import (
 	"slices"
 
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/marks"
 )
 
 // planReads lets the reads that a member has just begun take time. A fetch runs in the background.
 // A read that the member makes itself blocks the member.
-func (s *simulation) planReads(m *cluster.Member, h *host) {
+func (s *simulation) planReads(m *coresim.Member, h *host) {
 	for _, f := range m.Fetches {
 		if f.Number > h.lastFetch && !h.readsHang {
 			h.lastFetch = f.Number
@@ -23,7 +23,7 @@ func (s *simulation) planReads(m *cluster.Member, h *host) {
 }
 
 // planFetch plans when a result arrives. The disk is read at any time until then.
-func (s *simulation) planFetch(m *cluster.Member, h *host, number uint64) {
+func (s *simulation) planFetch(m *coresim.Member, h *host, number uint64) {
 	length := s.work(s.faults.SlowRead)
 	if length > 0 {
 		s.queue.push(event{at: s.c.Now + s.rng.Uint64N(length), kind: evFetch, a: m.ID, b: h.starts, fetch: number})
@@ -37,16 +37,16 @@ func (s *simulation) advanceFetch(e *event) {
 	if !ok {
 		return
 	}
-	i := slices.IndexFunc(m.Fetches, func(f cluster.OpenFetch) bool { return f.Number == e.fetch })
+	i := slices.IndexFunc(m.Fetches, func(f coresim.OpenFetch) bool { return f.Number == e.fetch })
 	if i < 0 {
 		return // a pause has delayed the read beyond the delivery, which has then read the disk
 	}
-	kind := cluster.ActFetched
+	kind := coresim.ActFetched
 	switch {
 	case e.kind == evFetch:
-		kind = cluster.ActFetch
+		kind = coresim.ActFetch
 	case !s.calm && s.chance(s.faults.ReadError):
-		kind = cluster.ActFetchFailed
+		kind = coresim.ActFetchFailed
 	}
 	s.do(new(m.FetchAction(kind, i)))
 	if !m.Up() && !m.Lost {

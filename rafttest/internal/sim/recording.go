@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/testing/simrule"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/schedule"
 )
 
@@ -31,13 +31,13 @@ func (s *simulation) capture() (Result, *schedule.Schedule) {
 // If the run has broken a rule, this method replays several variants of the schedule, and returns
 // the first that breaks the same rule. If none does, Schedule.Rule is empty. A variant may omit the
 // actions after the end of the faults, and may add the final check of a fair schedule.
-func (s *simulation) schedule(v *cluster.Violation) *schedule.Schedule {
+func (s *simulation) schedule(v *coresim.Violation) *schedule.Schedule {
 	all := s.c.Actions
 	before := all
 	if s.healed > 0 {
 		before = slices.Clip(all[:s.healed])
 	}
-	whole := schedule.Recorded(schedule.Schedule{Setup: cluster.Trimmed(*s.c.Setup), Actions: all, Workload: s.options.Workload}, s.origin().similar)
+	whole := schedule.Recorded(schedule.Schedule{Setup: coresim.Trimmed(*s.c.Setup), Actions: all, Workload: s.options.Workload}, s.origin().similar)
 	if v == nil {
 		return whole
 	}

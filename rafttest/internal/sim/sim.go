@@ -15,7 +15,7 @@ import (
 
 	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/raftpb"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/marks"
 	"github.com/raft/raft/rafttest/internal/schedule"
 )
@@ -36,14 +36,14 @@ func New(o Options) (*Sim, error) {
 // in which the cluster must recover.
 func (s *Sim) Run() Result { return s.run.Run() }
 
-// simulation holds the state of a run. It implements cluster.Driver, and is notified of the
+// simulation holds the state of a run. It implements coresim.Driver, and is notified of the
 // cluster's events.
 type simulation struct {
 	options  Options
-	c        *cluster.Cluster
+	c        *coresim.Cluster
 	rng      *rand.Rand
 	faults   *Faults
-	workload *cluster.Workload
+	workload *coresim.Workload
 	queue    queue
 	hosts    []host // the host of member id is at index id-1
 
@@ -80,7 +80,7 @@ type simulation struct {
 type Result struct {
 	Seed uint64
 	// Violation is the first broken rule. It is nil if the run passed or was stopped.
-	Violation *cluster.Violation
+	Violation *coresim.Violation
 	// Stopped: Pulse.Stop ended the run early.
 	Stopped bool
 	// Undecided: it is unknown whether the answers to the clients were right, because the check
@@ -108,7 +108,7 @@ func newSimulation(o Options) (*simulation, error) {
 		faults = new(*o.Faults)
 	}
 	setup.Members = cmp.Or(o.Members, setup.Members)
-	if err := cluster.CheckMembers("Members", setup.Members); err != nil {
+	if err := coresim.CheckMembers("Members", setup.Members); err != nil {
 		return nil, err
 	}
 	setup.Seed = o.Seed
@@ -116,13 +116,13 @@ func newSimulation(o Options) (*simulation, error) {
 		setup.NewStateMachine = o.NewStateMachine
 	}
 	o.Duration = cmp.Or(o.Duration, defaultDuration)
-	cluster.SetDefaults(setup)
+	coresim.SetDefaults(setup)
 	faults.bound(setup)
 	if faults.DropEpoch && setup.DropEpoch == 0 {
 		setup.DropEpoch = epochDrops[o.Seed%uint64(len(epochDrops))]
 	}
-	s := &simulation{options: o, rng: rng, faults: faults, workload: cluster.CompleteWorkload(o.Workload, setup.NewStateMachine != nil)}
-	c, err := cluster.NewCluster(setup, false)
+	s := &simulation{options: o, rng: rng, faults: faults, workload: coresim.CompleteWorkload(o.Workload, setup.NewStateMachine != nil)}
+	c, err := coresim.NewCluster(setup, false)
 	if err != nil {
 		return nil, err
 	}
@@ -166,7 +166,7 @@ func (s *simulation) Run() Result {
 		s.keepOneFault()         // after the check of the history, which takes too long if all requests overlap
 		s.options.Pulse.judges() // the pulse of every finished run says so
 	}
-	stopped := s.c.Violation == cluster.Interrupted
+	stopped := s.c.Violation == coresim.Interrupted
 	if stopped {
 		s.c.Violation = nil
 	}
@@ -195,12 +195,12 @@ const maxEvents = 2_000_000
 func (s *simulation) runUntil(end uint64) {
 	for s.c.Violation == nil && len(s.queue.events) > 0 && s.queue.events[0].at <= end {
 		if n := s.events - s.roundBegan; n > maxEvents {
-			s.c.Fail(&cluster.Violation{Rule: simrule.Calm,
+			s.c.Fail(&coresim.Violation{Rule: simrule.Calm,
 				Detail: "message storm: messages seem to cause new messages forever, with " + itoa(n) + " events in one round"})
 			return
 		}
 		if s.options.Pulse.isStopped() {
-			s.c.Fail(cluster.Interrupted)
+			s.c.Fail(coresim.Interrupted)
 			return
 		}
 		e := s.queue.pop()
@@ -210,20 +210,20 @@ func (s *simulation) runUntil(end uint64) {
 	s.c.Now = max(s.c.Now, end)
 }
 
-func (s *simulation) do(a *cluster.Action) {
+func (s *simulation) do(a *coresim.Action) {
 	s.options.Pulse.begin(a)
 	if done := s.c.Do(a); !done {
 		return
 	}
 	s.events++
 	if m := s.c.Member(a.Member); m != nil {
-		starts := a.Kind == cluster.ActStart || a.Kind == cluster.ActRestart
+		starts := a.Kind == coresim.ActStart || a.Kind == coresim.ActRestart
 		if starts && m.Up() {
 			s.host(m)
 		}
 		s.planWork(m)
 	}
-	if a.Kind == cluster.ActApply {
+	if a.Kind == coresim.ActApply {
 		s.startAdded()
 		s.stopRemoved()
 	}
@@ -271,7 +271,7 @@ func (s *simulation) drawTime(mean time.Duration) uint64 {
 }
 
 // anyUp returns a random running member, or nil if there is none.
-func (s *simulation) anyUp() *cluster.Member {
+func (s *simulation) anyUp() *coresim.Member {
 	n := len(s.c.Members)
 	at := s.rng.IntN(n)
 	for i := range n {

@@ -18,7 +18,7 @@ import (
 	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftpb"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/marks"
 	"github.com/raft/raft/rafttest/internal/schedule"
 	"github.com/raft/raft/rafttest/internal/simtest"
@@ -93,7 +93,7 @@ func TestSlowReadsDelayFetchesOrBlockMembers(t *testing.T) {
 			for seed := range tier.Size[uint64](3, 30) {
 				r, recorded, err := Capture(Options{
 					Seed: seed, Duration: 4 * time.Second, Marks: reached,
-					Setup:  &cluster.Setup{Members: 3, BackgroundFetch: tt.background},
+					Setup:  &coresim.Setup{Members: 3, BackgroundFetch: tt.background},
 					Faults: &Faults{SlowRead: 40 * time.Millisecond, ReadError: 0.1, Crash: 2, Drop: 0.1, Compact: 10, Transfer: 3},
 				})
 				require.NoError(t, err)
@@ -117,7 +117,7 @@ func TestFloodsMakeLeadersGatherEntries(t *testing.T) {
 			reached := marks.NewMarks()
 			r, recorded, err := Capture(Options{
 				Seed: 1, Duration: 2 * time.Second, Marks: reached,
-				Setup:  &cluster.Setup{Members: 3, MaxInflightMsgs: window},
+				Setup:  &coresim.Setup{Members: 3, MaxInflightMsgs: window},
 				Faults: &Faults{Delay: time.Millisecond},
 			})
 			require.NoError(t, err)
@@ -139,7 +139,7 @@ func TestRunsEndWithHangingReads(t *testing.T) {
 	for seed := range tier.Size[uint64](4, 40) {
 		r := simulate(t, Options{
 			Seed: seed, Duration: time.Second, Marks: reached,
-			Setup:  &cluster.Setup{Members: 5, BackgroundFetch: true},
+			Setup:  &coresim.Setup{Members: 5, BackgroundFetch: true},
 			Faults: &Faults{SlowRead: time.Millisecond},
 		})
 		require.Nil(t, r.Violation, "seed %d: %v", seed, r.Violation)
@@ -156,7 +156,7 @@ func TestEqualSeedsGiveEqualRuns(t *testing.T) {
 }
 
 func TestEachNumberOfMembersIsSimulated(t *testing.T) {
-	for n := 1; n <= cluster.MaxMembers; n++ {
+	for n := 1; n <= coresim.MaxMembers; n++ {
 		t.Run(strconv.Itoa(n), func(t *testing.T) {
 			for seed := range tier.Size[uint64](1, 5) {
 				r := simulate(t, Options{Seed: seed, Members: n, Duration: 2 * time.Second})
@@ -170,7 +170,7 @@ func TestEachNumberOfMembersIsSimulated(t *testing.T) {
 func TestInvalidOptionsAreRefused(t *testing.T) {
 	_, err := newSimulation(Options{Members: 10})
 	require.EqualError(t, err, "rafttest: Options.Members: must be from 1 to 9, but is 10")
-	_, err = newSimulation(Options{Setup: &cluster.Setup{ElectionTick: 1}})
+	_, err = newSimulation(Options{Setup: &coresim.Setup{ElectionTick: 1}})
 	require.ErrorContains(t, err, "ElectionTick")
 	_, err = newSimulation(Options{Faults: &Faults{Drop: 2}})
 	require.EqualError(t, err, "rafttest: Options.Faults.Drop: must be from 0 to 1, but is 2")
@@ -212,9 +212,9 @@ func TestPulseShowsTheProgress(t *testing.T) {
 	require.GreaterOrEqual(t, p.Beats(), want.Events)
 	require.True(t, p.Judging())
 	require.Equal(t, "the responses to the clients are being checked", p.Doing())
-	p.begin(&cluster.Action{Kind: cluster.ActDeliver, Message: cluster.Selector{Type: raftpb.MsgAppResp, From: 3}, Member: 1})
+	p.begin(&coresim.Action{Kind: coresim.ActDeliver, Message: coresim.Selector{Type: raftpb.MsgAppResp, From: 3}, Member: 1})
 	require.Equal(t, "deliver 3->1 MsgAppResp", p.Doing())
-	p.begin(&cluster.Action{Kind: cluster.ActCrash, Member: 2})
+	p.begin(&coresim.Action{Kind: coresim.ActCrash, Member: 2})
 	require.Equal(t, "crash 2", p.Doing())
 }
 
@@ -240,9 +240,9 @@ func TestRunIsUndecidedIfItsHistoryTakesTooLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		end := make(chan struct{})
 		defer close(end)
-		endless := cluster.RegisterModel()
+		endless := coresim.RegisterModel()
 		endless.Step = func(state, _, _ any) (bool, any) { <-end; return true, state }
-		r := simulate(t, Options{Seed: 1, Duration: time.Second, Workload: &cluster.Workload{Model: endless}})
+		r := simulate(t, Options{Seed: 1, Duration: time.Second, Workload: &coresim.Workload{Model: endless}})
 		require.True(t, r.Undecided)
 		require.Nil(t, r.Violation)
 	})
@@ -294,7 +294,7 @@ func TestTraceShowsTheFinalStates(t *testing.T) {
 	for seed := range uint64(10) {
 		s, err := newSimulation(Options{Seed: seed, Duration: time.Second})
 		require.NoError(t, err)
-		tracer := cluster.StartTracer(s.c)
+		tracer := coresim.StartTracer(s.c)
 		s.Run()
 		states, logs := simtest.States(t, tracer.Finish("a run", nil).Events)
 		for _, m := range s.c.Members {

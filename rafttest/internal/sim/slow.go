@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/testing/simrule"
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/marks"
 	"github.com/raft/raft/rafttest/trace"
 )
@@ -23,7 +23,7 @@ const (
 // other fault happens. The leader must keep its office. Then it crashes, and the next one must commit.
 func (s *simulation) stayOnSlowDisks() {
 	lead := s.c.Leader()
-	timeout := uint64(s.c.Setup.ElectionTick) * uint64(cluster.TickLength.Microseconds())
+	timeout := uint64(s.c.Setup.ElectionTick) * uint64(coresim.TickLength.Microseconds())
 	s.slowWrite = timeout/2 + s.rng.Uint64N(4*timeout)
 	length := time.Duration(s.slowWrite) * time.Microsecond
 	s.c.Note(trace.Phase, "all disks stay slow: a write takes at least %v", length)
@@ -34,7 +34,7 @@ func (s *simulation) stayOnSlowDisks() {
 	s.runUntil(s.c.Now + slowServiceTime*s.slowWrite)
 	s.Silence()
 	if s.c.Leader() != lead || lead.Status().Term != term {
-		s.c.Fail(&cluster.Violation{Rule: simrule.StableTerms, Members: []uint64{lead.ID},
+		s.c.Fail(&coresim.Violation{Rule: simrule.StableTerms, Members: []uint64{lead.ID},
 			Detail: fmt.Sprintf("the leader of term %d is deposed without any fault but slow disks (each write takes %v); it must stay the leader",
 				term, length)})
 	}
@@ -44,7 +44,7 @@ func (s *simulation) stayOnSlowDisks() {
 
 	s.crash(lead)
 	if s.c.QuorumWithout([]uint64{lead.ID}) {
-		lead.Impaired = cluster.Down
+		lead.Impaired = coresim.Down
 	} else {
 		s.restart(lead)
 	}
@@ -59,7 +59,7 @@ func (s *simulation) stayOnSlowDisks() {
 	if elected {
 		s.c.Mark(marks.ElectedOnSlowDisks)
 	} else {
-		s.c.Fail(&cluster.Violation{Rule: simrule.OneLeader,
+		s.c.Fail(&coresim.Violation{Rule: simrule.OneLeader,
 			Detail: fmt.Sprintf("no member becomes leader and commits an entry on slow disks (each write takes %v); "+
 				"slow disks must not prevent an election", length)})
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/trace"
 )
 
@@ -16,12 +16,12 @@ func Trace(o Options) (Result, *trace.Trace, error) {
 	if err != nil {
 		return Result{}, nil, err
 	}
-	t := cluster.StartTracer(s.c)
+	t := coresim.StartTracer(s.c)
 	r := s.Run()
 	info := []trace.Field{
 		{Name: "seed", Value: itoa(o.Seed)}, {Name: "virtual time", Value: r.VirtualTime.String()},
 		{Name: "actions", Value: itoa(r.Events)}, {Name: "commits", Value: itoa(r.Commits)},
-		{Name: "setup", Value: cluster.DescribeSetup(s.c.Setup)}, {Name: "faults", Value: s.faults.describe()},
+		{Name: "setup", Value: coresim.DescribeSetup(s.c.Setup)}, {Name: "faults", Value: s.faults.describe()},
 	}
 	return r, t.Finish("seed "+itoa(o.Seed), info), nil
 }

@@ -10,14 +10,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/trace"
 )
 
 // NewTouchy returns a state machine that panics at every command.
-func NewTouchy() cluster.StateMachine { return touchy{cluster.NewRegisters()} }
+func NewTouchy() coresim.StateMachine { return touchy{coresim.NewRegisters()} }
 
-type touchy struct{ cluster.StateMachine }
+type touchy struct{ coresim.StateMachine }
 
 func (touchy) Apply([]byte) []byte { panic("a command") }
 
