@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/raft/raft/raftexample/certs"
+	"github.com/raft/raft/raftexample/internal/certs"
 )
 
 const certsUsage = `raftexample certs creates certificates for testing: a CA if DIR has none,

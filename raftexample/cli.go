@@ -16,9 +16,9 @@ import (
 
 	"github.com/raft/raft/internal/cli/cmdline"
 	"github.com/raft/raft/internal/sys/printable"
-	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/httpapi"
+	"github.com/raft/raft/raftexample/internal/certs"
 	replicacerts "github.com/raft/raft/replica/certs"
 )
 

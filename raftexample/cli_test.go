@@ -19,8 +19,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/raftexample/api"
-	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/client"
+	"github.com/raft/raft/raftexample/internal/certs"
 	"github.com/raft/raft/raftexample/internal/must"
 )
 

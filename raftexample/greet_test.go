@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/ports"
-	"github.com/raft/raft/raftexample/certs"
+	"github.com/raft/raft/raftexample/internal/certs"
 	"github.com/raft/raft/raftexample/internal/must"
 )
 

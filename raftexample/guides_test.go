@@ -20,8 +20,8 @@ import (
 
 	"github.com/raft/raft/internal/testing/ci"
 	"github.com/raft/raft/internal/testing/ports"
-	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/httpapi"
+	"github.com/raft/raft/raftexample/internal/certs"
 	"github.com/raft/raft/raftexample/internal/must"
 )
 

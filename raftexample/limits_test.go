@@ -20,7 +20,7 @@ import (
 	"github.com/raft/raft/internal/testing/ci"
 	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/internal/testing/tier"
-	"github.com/raft/raft/raftexample/certs"
+	"github.com/raft/raft/raftexample/internal/certs"
 	"github.com/raft/raft/raftexample/internal/must"
 )
 

@@ -15,10 +15,8 @@
 //	storage   stores the log (by raftlog) and the state machine (by Pebble)
 //	client    sends requests to a cluster
 //	api       defines the requests and answers, for client and httpapi
-//	certs     makes and checks certificates
-//	metrics   serves metrics for Prometheus
-//	version   names the version of the program
 //	chaos     tests a cluster of real processes with faults
+//	internal  has certificates, the metrics for Prometheus, and the program's version
 package main
 
 import (

@@ -25,7 +25,7 @@ import (
 	"github.com/raft/raft/internal/testing/ci"
 	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/raftexample/api"
-	"github.com/raft/raft/raftexample/certs"
+	"github.com/raft/raft/raftexample/internal/certs"
 	"github.com/raft/raft/raftexample/internal/must"
 )
 

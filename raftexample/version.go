@@ -4,7 +4,7 @@ import (
 	"context"
 	"flag"
 
-	"github.com/raft/raft/raftexample/version"
+	"github.com/raft/raft/raftexample/internal/version"
 )
 
 const versionUsage = `raftexample version prints the version of this program, the revision that it was

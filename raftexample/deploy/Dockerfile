@@ -6,7 +6,7 @@ COPY . .
 # .dockerignore excludes .git, so the build gets the revision as an argument.
 ARG REVISION
 RUN CGO_ENABLED=0 go build -trimpath -o /raftexample \
-    -ldflags "-X github.com/raft/raft/raftexample/version.revision=$REVISION" ./raftexample && mkdir /data
+    -ldflags "-X github.com/raft/raft/raftexample/internal/version.revision=$REVISION" ./raftexample && mkdir /data
 
 FROM scratch
 COPY --from=build /raftexample /raftexample

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/raft/raft/raftexample/api"
+	"github.com/raft/raft/raftexample/internal/version"
 	"github.com/raft/raft/raftexample/raftnode"
-	"github.com/raft/raft/raftexample/version"
 )
 
 func (h *Handler) getMembers(_ context.Context, w http.ResponseWriter, _ *http.Request) error {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftexample/api"
-	"github.com/raft/raft/raftexample/certs"
+	"github.com/raft/raft/raftexample/internal/certs"
 	"github.com/raft/raft/raftexample/raftnode"
 )
 

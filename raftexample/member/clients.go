@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/raft/raft/raftexample/httpapi"
-	"github.com/raft/raft/raftexample/metrics"
+	"github.com/raft/raft/raftexample/internal/metrics"
 )
 
 // monitor holds the metrics of a member.

@@ -17,7 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/raft/raft/raftexample/api"
-	"github.com/raft/raft/raftexample/certs"
+	"github.com/raft/raft/raftexample/internal/certs"
 	"github.com/raft/raft/raftexample/raftnode"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/httpapi"
-	"github.com/raft/raft/raftexample/metrics"
+	"github.com/raft/raft/raftexample/internal/metrics"
 )
 
 const (

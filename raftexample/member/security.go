@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/raft/raft/raftexample/api"
-	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/httpapi"
+	"github.com/raft/raft/raftexample/internal/certs"
 )
 
 // security has the certificates of this member and the token for clients, each nil if not in use.

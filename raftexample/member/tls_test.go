@@ -16,7 +16,7 @@ import (
 
 	"github.com/raft/raft/internal/sys/checked"
 	"github.com/raft/raft/raftexample/api"
-	"github.com/raft/raft/raftexample/certs"
+	"github.com/raft/raft/raftexample/internal/certs"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/member"
 	"github.com/raft/raft/rafthttp"

@@ -12,8 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raft/raft/raftexample/api"
+	"github.com/raft/raft/raftexample/internal/version"
 	"github.com/raft/raft/raftexample/raftnode"
-	"github.com/raft/raft/raftexample/version"
 	"github.com/raft/raft/rafthttp"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/raftexample/api"
+	"github.com/raft/raft/raftexample/internal/metrics"
 	"github.com/raft/raft/raftexample/internal/must"
-	"github.com/raft/raft/raftexample/metrics"
 	"github.com/raft/raft/raftexample/raftnode"
 	"github.com/raft/raft/rafthttp"
 )
