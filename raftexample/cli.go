@@ -19,7 +19,6 @@ import (
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/internal/certs"
-	replicacerts "github.com/raft/raft/replica/certs"
 )
 
 type streams struct {
@@ -167,14 +166,14 @@ func remoteFlagsWith(set *flag.FlagSet, endpoints ...string) *remote {
 func (r *remote) config() (client.Config, error) {
 	cfg := client.Config{InsecureToken: r.insecureToken}
 	scheme := "http://"
-	if r.files.Enabled() {
+	if certs.Enabled(r.files) {
 		scheme = "https://"
 	}
 	for _, endpoint := range r.endpoints.items {
 		if !strings.Contains(endpoint, "://") {
 			endpoint = scheme + endpoint
 		}
-		if r.files.Enabled() && strings.HasPrefix(endpoint, "http://") {
+		if certs.Enabled(r.files) && strings.HasPrefix(endpoint, "http://") {
 			return cfg, usagef("--ca, --cert and --key are only for https, but endpoint %s uses http", endpoint)
 		}
 		cfg.Endpoints = append(cfg.Endpoints, endpoint)
@@ -203,7 +202,7 @@ func clientTLS(files certs.Files) (*tls.Config, error) {
 	if (files.Cert == "") != (files.Key == "") {
 		return nil, usagef("--cert and --key must be given together")
 	}
-	return replicacerts.Files(files).ClientConfig()
+	return files.ClientConfig()
 }
 
 // newClient turns errors of client.New into usage errors.

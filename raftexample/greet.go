@@ -58,7 +58,7 @@ type way struct {
 func wayTo(cfg member.Config) way {
 	var w way
 	files := cfg.ClientTLS
-	if files.Enabled() {
+	if files != (certs.Files{}) {
 		// The member has read these files before, so an error is unlikely.
 		pair, err := certs.LoadPair(files.Cert, files.Key)
 		if err == nil {

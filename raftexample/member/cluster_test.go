@@ -238,7 +238,7 @@ func (c *cluster) shutdown(id uint64) {
 }
 
 func (c *cluster) clientScheme() string {
-	if c.base.ClientTLS.Enabled() {
+	if certs.Enabled(c.base.ClientTLS) {
 		return "https://"
 	}
 	return "http://"

@@ -17,8 +17,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/raft/raft/raftexample/api"
-	"github.com/raft/raft/raftexample/internal/certs"
 	"github.com/raft/raft/raftexample/raftnode"
+	"github.com/raft/raft/replica/certs"
 )
 
 // ErrUsage: the Config is invalid, or does not fit the data directory. The message says what to do.
@@ -118,9 +118,9 @@ func (c Config) withDefaults() (Config, error) {
 		return c, usagef("data directory %s is empty and names a directory ~, which only a shell expands: write the path in full", c.Dir)
 	case c.ClientAddr == "" && c.ClientListener == nil:
 		return c, usagef("no address for clients is given")
-	case c.TLS.Enabled() && (c.TLS.Cert == "" || c.TLS.Key == "" || c.TLS.CA == ""):
+	case c.TLS != (certs.Files{}) && (c.TLS.Cert == "" || c.TLS.Key == "" || c.TLS.CA == ""):
 		return c, usagef("TLS between peers needs all of certificate, key and CA")
-	case c.ClientTLS.Enabled() && (c.ClientTLS.Cert == "" || c.ClientTLS.Key == ""):
+	case c.ClientTLS != (certs.Files{}) && (c.ClientTLS.Cert == "" || c.ClientTLS.Key == ""):
 		return c, usagef("TLS for clients needs a certificate and its key")
 	}
 	if err := c.checkCluster(); err != nil {
@@ -161,7 +161,7 @@ func (c *Config) checkCluster() error {
 		return usagef("the members of the cluster are not given")
 	}
 	scheme, why := "http", "when TLS between peers is off: for TLS, give --peer-cert, --peer-key and --peer-ca (see raftexample certs)"
-	if c.TLS.Enabled() {
+	if c.TLS != (certs.Files{}) {
 		scheme, why = "https", "when --peer-cert, --peer-key and --peer-ca are set"
 	}
 	for i, m := range c.Cluster {

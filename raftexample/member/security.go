@@ -32,12 +32,12 @@ func (fileError) Is(target error) bool { return target == ErrFile }
 func openSecurity(cfg *Config) (*security, error) {
 	s := &security{cluster: cfg.ClusterName}
 	var err error
-	if cfg.TLS.Enabled() {
+	if certs.Enabled(cfg.TLS) {
 		if s.peers, err = certs.OpenMember(cfg.TLS, cfg.ClusterName, cfg.ID, cfg.Logger); err != nil {
 			return nil, fileError{usagef("TLS between peers: %w", err)}
 		}
 	}
-	if cfg.ClientTLS.Enabled() {
+	if certs.Enabled(cfg.ClientTLS) {
 		if s.clients, err = certs.Open(cfg.ClientTLS, cfg.Logger); err != nil {
 			return nil, fileError{usagef("TLS for clients: %w", err)}
 		}

@@ -42,7 +42,7 @@ func secured(t *testing.T, base member.Config) *cluster {
 // presenting returns a TLS configuration with the certificate in the files, if there is one.
 func presenting(files certs.Files) *tls.Config {
 	cfg := &tls.Config{InsecureSkipVerify: true}
-	if files.Enabled() {
+	if certs.Enabled(files) {
 		cfg.Certificates = []tls.Certificate{must.Do(tls.LoadX509KeyPair(files.Cert, files.Key))}
 	}
 	return cfg
@@ -274,7 +274,7 @@ func TestTLSNeededForOtherMachines(t *testing.T) {
 				ID: 1, Dir: filepath.Join(t.TempDir(), "1"), ClientAddr: "localhost:0", PeerAddr: "127.0.0.1:0",
 			}
 			tt.edit(&cfg)
-			scheme := map[bool]string{true: "https", false: "http"}[cfg.TLS.Enabled()]
+			scheme := map[bool]string{true: "https", false: "http"}[certs.Enabled(cfg.TLS)]
 			cfg.Cluster = []api.Member{{ID: 1, URL: scheme + "://127.0.0.1:1"}}
 			m, err := member.Start(t.Context(), cfg)
 			if tt.says == "" {

@@ -12,15 +12,10 @@ import (
 )
 
 // Files names PEM files.
-type Files struct {
-	// Cert and Key are the certificate and the private key of this side.
-	Cert, Key string
-	// CA has the authorities that sign the certificates of the other side.
-	CA string
-}
+type Files = certs.Files
 
 // Enabled reports whether any file is named.
-func (f Files) Enabled() bool { return f != Files{} }
+func Enabled(f Files) bool { return f != Files{} }
 
 // Source provides the current certificates of its files to every new connection. If the files
 // are invalid, perhaps because they are being replaced, the last valid ones stay in use.
@@ -37,7 +32,7 @@ func OpenMember(files Files, cluster string, id uint64, log *slog.Logger) (*Sour
 }
 
 func open(files Files, log *slog.Logger, check func(*x509.Certificate) error) (*Source, error) {
-	source, err := certs.Open(certs.Files(files), log, check)
+	source, err := certs.Open(files, log, check)
 	if err != nil {
 		return nil, err
 	}
