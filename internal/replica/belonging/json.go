@@ -9,18 +9,9 @@ import (
 
 // A host that founds thousands of groups spends most of its time on these values. Package codec is faster than package json.
 var (
-	welcomeCodec = codecOf[welcome]()
-	recordCodec  = codecOf[Record]()
-	detailsCodec = codecOf[ChangeDetails]()
+	welcomeCodec = codec.Must[welcome]()
+	recordCodec  = codec.Must[Record]()
 )
-
-func codecOf[T any]() codec.Codec[T] {
-	c, err := codec.New[T]()
-	if err != nil {
-		panic(err)
-	}
-	return c
-}
 
 // encode returns the JSON of a value that holds only numbers and texts.
 func encode(v any) []byte {

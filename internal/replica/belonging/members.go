@@ -1,6 +1,7 @@
 package belonging
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/raft/raft/internal/core/confchange"
+	"github.com/raft/raft/internal/replica/codec"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -28,7 +30,7 @@ type Membership struct {
 	// Dirs holds the directory id that is registered for each added member, also for former ones (registration.go).
 	Dirs map[uint64]string
 	// registered are the candidates whose present addition has had such an entry. It is not stored.
-	registered IDs
+	registered []uint64
 }
 
 // Equal reports whether both describe the same members.
@@ -50,7 +52,12 @@ func (m *Membership) isJoiner(id uint64) bool {
 
 // sharesAddress reports whether another member has the address of this one.
 func (m *Membership) sharesAddress(id uint64) bool {
-	return len(membersAt(m.Addresses, m.Addresses[id])) > 1
+	for other, address := range m.Addresses {
+		if other != id && address == m.Addresses[id] {
+			return true
+		}
+	}
+	return false
 }
 
 // isSpent reports whether an id is that of a former member.
@@ -99,6 +106,8 @@ type ChangeDetails struct {
 	Named *Lineage `json:",omitempty"`
 }
 
+var detailsCodec = codec.Must[ChangeDetails]()
+
 // Occupied reports whether the new member has the address of a member that it does not replace.
 func (m *Membership) Occupied(id uint64, details *ChangeDetails) bool {
 	for other, address := range m.Addresses {
@@ -110,7 +119,10 @@ func (m *Membership) Occupied(id uint64, details *ChangeDetails) bool {
 }
 
 // Context returns the Context field of a ConfChangeV2: room for the tag, then the encoded details.
-func (d ChangeDetails) Context() []byte { return append(make([]byte, wire.TagSize), encode(d)...) }
+func (d ChangeDetails) Context() []byte {
+	data, _ := json.Marshal(d) // it holds only numbers and texts
+	return append(make([]byte, wire.TagSize), data...)
+}
 
 // Change returns a change of one member.
 func Change(kind raftpb.ConfChangeType, id uint64, details ChangeDetails) *raftpb.ConfChangeV2 {
@@ -139,7 +151,7 @@ func (m *Membership) After(change *raftpb.ConfChangeV2, conf *raftpb.ConfState, 
 	next := &Membership{Conf: conf, Addresses: merged(m.Addresses, details.Addresses), Removed: m.Removed, Stays: m.Stays}
 	next.Dirs = merged(details.Dirs, m.Dirs)
 	next.Candidates, next.Voteless = m.candidatesAfter(&details, conf.Learners)
-	next.registered = slices.DeleteFunc(ids(next.Candidates), func(id uint64) bool { return details.Dirs[id] == "" && !m.registered.Has(id) })
+	next.registered = slices.DeleteFunc(slices.Sorted(maps.Keys(next.Candidates)), func(id uint64) bool { return details.Dirs[id] == "" && !slices.Contains(m.registered, id) })
 	for id, former := range next.Candidates {
 		// The member was taken for lost, because another one has its address. But it has only moved. Or it has left, and returns.
 		if to := details.Addresses[former]; to != "" && to != m.Addresses[former] && (m.sharesAddress(former) || m.isSpent(former)) {
@@ -184,7 +196,7 @@ func (m *Membership) Replaces(id uint64) bool {
 
 // ReplacedIn returns the members that a later membership has removed, and whose addresses others have there.
 func (m *Membership) ReplacedIn(later *Membership) []uint64 {
-	return slices.DeleteFunc(ids(m.Addresses), func(id uint64) bool {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.Addresses)), func(id uint64) bool {
 		return m.isJoiner(id) || !later.isSpent(id) || len(membersAt(later.Addresses, later.Removed[id])) == 0
 	})
 }

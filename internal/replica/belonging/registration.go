@@ -2,6 +2,7 @@ package belonging
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
@@ -16,7 +17,9 @@ import (
 // that returns repeats its registration.
 
 // isUnregistered reports whether a member is being added, and no entry of that addition is known to name its directory.
-func (m *Membership) isUnregistered(id uint64) bool { return m.isJoiner(id) && !m.registered.Has(id) }
+func (m *Membership) isUnregistered(id uint64) bool {
+	return m.isJoiner(id) && !slices.Contains(m.registered, id)
+}
 
 // needsRegistration reports whether this member leads, and has yet to register the directory of a candidate.
 func (s *State) needsRegistration(id uint64) bool {

@@ -226,3 +226,12 @@ func binaryFormat[C any](typ, target reflect.Type) *format[C] {
 	}
 	return f
 }
+
+// Must is like New, for one of our own types. It panics if that cannot be used.
+func Must[C any]() Codec[C] {
+	c, err := New[C]()
+	if err != nil {
+		panic(err)
+	}
+	return c
+}

@@ -126,7 +126,7 @@ var tableIdentity = []Mutant{
 		Test:     "TestScripts",
 		Change:   "The leader does not repeat a registration, so voters that have a snapshot of 0.14 never confirm a host that returns.",
 		Expected: rules(Liveness),
-		Old:      `m.isJoiner(id) && !m.registered.Has(id)`,
+		Old:      `m.isJoiner(id) && !slices.Contains(m.registered, id)`,
 		New:      `m.isJoiner(id) && m.Dirs[id] == ""`,
 	},
 	{
