@@ -6,7 +6,7 @@ import (
 	"io"
 	"reflect"
 
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/snapshot"
 )
 
@@ -40,9 +40,9 @@ func (m *Member[M, C, R]) Backup(ctx context.Context, w io.Writer) error {
 func (m *Member[M, C, R]) Restore(ctx context.Context, r io.Reader, scratch M) error {
 	switch own, other := reflect.ValueOf(m.typed.Machine), reflect.ValueOf(scratch); {
 	case !other.IsValid() || isReference(other) && other.IsNil():
-		return engine.NoEffect(errors.New("scratch is nil: pass a new state machine as Restore's scratch argument"))
+		return base.NoEffect(errors.New("scratch is nil: pass a new state machine as Restore's scratch argument"))
 	case own.Type() == other.Type() && sharesState(own, other):
-		return engine.NoEffect(errors.New("the scratch argument is this member's live state machine: give Restore a new one"))
+		return base.NoEffect(errors.New("the scratch argument is this member's live state machine: give Restore a new one"))
 	}
 	typed := m.typed.With(scratch)
 	return m.member.Restore(ctx, r, &typed)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/raftlog"
@@ -13,48 +13,48 @@ import (
 // Check for these with errors.Is. Each error of Member.Do matches ErrNoEffect or ErrUnknownOutcome.
 var (
 	// ErrNoEffect: the command was not applied and never will be.
-	ErrNoEffect = engine.ErrNoEffect
+	ErrNoEffect = base.ErrNoEffect
 	// ErrUnknownOutcome: the command may have been applied, or may be applied later.
-	ErrUnknownOutcome = engine.ErrUnknownOutcome
+	ErrUnknownOutcome = base.ErrUnknownOutcome
 	// ErrRemoved: the cluster removed this member. Its id cannot be used again, except that a multi-group [Host] can
 	// rejoin a group that it was removed from.
-	ErrRemoved = engine.ErrRemoved
+	ErrRemoved = base.ErrRemoved
 	// ErrIdentity: the cluster associates this member's id with a different data directory, and may rely on the
 	// data in it. If that directory was only moved, move it back. Otherwise replace this member with one that has a
 	// new id. Never start from an older copy of the directory: it lacks later votes and commands.
-	ErrIdentity = engine.ErrIdentity
+	ErrIdentity = base.ErrIdentity
 	// ErrFull: a disk is full, or a member's log cannot grow for another reason; the message says which.
 	// Commands are refused until that is fixed, and so are reads on a member that cannot catch up.
 	ErrFull = raftlog.ErrFull
 	// ErrOverloaded: the command was rejected because commands arrive faster than the state machine can apply them,
 	// and it would have risked missing its deadline.
-	ErrOverloaded = engine.ErrOverloaded
+	ErrOverloaded = base.ErrOverloaded
 	// ErrDeposed: the call used a context from [Member.Leading], which is valid for only one period of leadership.
 	// The member has since lost leadership, or a backup was restored.
-	ErrDeposed = engine.ErrDeposed
+	ErrDeposed = base.ErrDeposed
 	// ErrDiverged: the members' states differ (see [Member.Verify]). A member that has diverged fails all reads and
 	// commands with it: use another member, and keep this one running, or its mark cannot end. Add returns it for a
 	// new member whose state differs, and Restore for a backup of a diverged member.
-	ErrDiverged = engine.ErrDiverged
+	ErrDiverged = base.ErrDiverged
 	// ErrSplit: [Recover] was called on a member of this cluster, which has then run as a cluster of its own. This one
 	// refuses commands, reads and restores until that member is removed. See Status.Split.
-	ErrSplit = engine.ErrSplit
+	ErrSplit = base.ErrSplit
 	// ErrLastCopy: [Member.Remove] or [Host.Remove] has refused to give up what may be the last intact copy of the
 	// state. [Force] overrides that.
-	ErrLastCopy = engine.ErrLastCopy
+	ErrLastCopy = base.ErrLastCopy
 	// ErrGap: [Member.Commands] cannot resume from the given token, because that part of the log was compacted, a
 	// backup was restored, or the cluster was recovered.
-	ErrGap = host.ErrGap
+	ErrGap = base.ErrGap
 	// ErrClosed: Member.Close or Host.Close was called.
-	ErrClosed = engine.ErrClosed
+	ErrClosed = base.ErrClosed
 	// ErrConfig: the Config or the state machine cannot be used. The message says why.
-	ErrConfig = engine.ErrConfig
+	ErrConfig = base.ErrConfig
 )
 
 // ErrSafeToRetry is for a [Persistent] state machine. Let an error of Sync or Commit match it only if the failure
 // has dropped no write: if a later Sync succeeds, also in another process, all earlier commits must be durable.
 // A failed fsync gives no such promise, unless the state machine writes that data again.
-var ErrSafeToRetry = host.ErrSafeToRetry
+var ErrSafeToRetry = base.ErrSafeToRetry
 
 // ApplyError reports that the state machine failed to apply a command. This stops the member. The command stays in
 // the log, so it is applied again when you restart with fixed code. To drop the command instead, use

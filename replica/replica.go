@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/internal/replica/private"
@@ -106,7 +107,7 @@ func (m *Member[M, C, R]) Do(ctx context.Context, command C) (result R, err erro
 func (m *Member[M, C, R]) encode(command C) ([]byte, error) {
 	data, err := m.typed.Encode(command)
 	if err != nil {
-		return nil, engine.NoEffect(fmt.Errorf("encoding the command: %w", err))
+		return nil, base.NoEffect(fmt.Errorf("encoding the command: %w", err))
 	}
 	return data, nil
 }

@@ -21,7 +21,7 @@ const module = "github.com/raft/raft"
 // layers lists the packages from the top down, by their paths in the module.
 var layers = []string{
 	"replica", "internal/replica/sim/replicasim", "internal/replica/host", "internal/replica/transport", "internal/replica/snapshot",
-	"internal/replica/engine", "internal/replica/admission", "internal/replica/belonging", "internal/replica/comparison", "internal/replica/health", "internal/replica/restore", "internal/replica/wire", "internal/replica/codec", "internal/replica/disk", "internal/replica/private", "internal/replica/phrase",
+	"internal/replica/engine", "internal/replica/admission", "internal/replica/belonging", "internal/replica/comparison", "internal/replica/health", "internal/replica/restore", "internal/replica/base", "internal/replica/membership", "internal/replica/wire", "internal/replica/codec", "internal/replica/disk", "internal/replica/private", "internal/replica/phrase",
 }
 
 // foundations are the other packages that all layers may import, beside the standard library and protobuf.

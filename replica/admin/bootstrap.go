@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/replica"
 )
 
@@ -32,7 +32,7 @@ func (h *handler) postBootstrap(w http.ResponseWriter, r *http.Request) error {
 	}
 	return h.call(w, r, nil, shortCall, func(ctx context.Context) (string, error) {
 		switch err := bootstrap(ctx); {
-		case errors.Is(err, engine.ErrJoins):
+		case errors.Is(err, base.ErrJoins):
 			return "", &Error{Message: err.Error(), Code: CodeRefused, Joins: true}
 		case err != nil:
 			return "", err

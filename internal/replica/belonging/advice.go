@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/phrase"
 )
 
@@ -125,7 +126,7 @@ func (s *State) Split() string {
 // reportForeign logs now and then that a host belongs to another cluster.
 func (s *State) reportForeign(id uint64, details ...any) {
 	text := "ignoring a member of another cluster: stop it, or give that cluster different addresses"
-	if s.world.Members().isJoiner(id) {
+	if s.world.Members().IsJoiner(id) {
 		text = "a member that is being added belongs to another cluster, or has bootstrapped one of its own: " + ForeignAdvice
 	}
 	s.do(Log{Level: slog.LevelError, Text: text, Args: append([]any{"id", id}, details...), Rare: true})
@@ -173,7 +174,7 @@ func (s *State) compareConfig() {
 	s.configCompared = true
 	m := s.world.Members()
 	strangers := maps.Clone(s.configured)
-	maps.DeleteFunc(strangers, func(id uint64, _ string) bool { return m.knows(id) })
+	maps.DeleteFunc(strangers, func(id uint64, _ string) bool { return m.Knows(id) })
 	if len(strangers) > 0 && !s.ofHost && s.peers == nil {
 		s.log(slog.LevelWarn, "Config.Members lists members that are not in the cluster. They are ignored, "+
 			"because the membership in the Raft log takes precedence: add them with Add, "+
@@ -206,7 +207,7 @@ func (s *State) LostMajority() string {
 
 // explainRejection returns the error of a new member whose id belongs to another directory.
 func explainRejection(why error) error {
-	err := fmt.Errorf("%w: %w", ErrIdentity, why)
+	err := fmt.Errorf("%w: %w", base.ErrIdentity, why)
 	if phrase.BothRun.In(err.Error()) {
 		return fmt.Errorf("%w, and do not replace any member. %s", err, SecondProcessAdvice)
 	}

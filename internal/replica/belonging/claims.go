@@ -1,6 +1,11 @@
 package belonging
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/raft/raft/internal/replica/base"
+	"github.com/raft/raft/internal/replica/membership"
+)
 
 // Rule 5: a member that has no other one to ask believes a host that knows it by another directory.
 
@@ -42,14 +47,14 @@ func (s *State) claimedWithoutLog() {
 	foundsAlone := s.foundedAlone || !a.drawn && a.roster == nil && len(a.others) == 0
 	if foundsAlone && s.world.Now() >= max(c.first, s.world.Leader().Since)+graceTicks {
 		s.end(fmt.Errorf("%w: %w. If the remote member is left over from another cluster, stop the remote member "+
-			"and restart the local member", ErrIdentity, c.why))
+			"and restart the local member", base.ErrIdentity, c.why))
 	}
 }
 
 // disown ends a member that has founded its cluster alone, because another cluster knows it by
 // another directory. The member has probably lost its disk, so the refusal is stored.
 func (s *State) disown(why error) {
-	r := &Record{Lineage: Lineage{Founders: s.configured, Cluster: s.cluster}, Refused: why.Error()}
+	r := &Record{Lineage: membership.Lineage{Founders: s.configured, Cluster: s.cluster}, Refused: why.Error()}
 	s.do(Store{Record: r})
 	s.end(r.refusal())
 }
@@ -57,7 +62,7 @@ func (s *State) disown(why error) {
 func (r *Record) refusal() error {
 	return fmt.Errorf("%w: this member bootstrapped a single-member cluster, but %s. Stop the remote member if "+
 		"it is left over from another cluster. In any case, the local data directory cannot be used as it is. To "+
-		"start without its commands, move the directory aside. To keep them, call Recover on the directory", ErrIdentity, r.Refused)
+		"start without its commands, move the directory aside. To keep them, call Recover on the directory", base.ErrIdentity, r.Refused)
 }
 
 // rejectedWithoutLog ends a new member that needs the answer of the host that rejects it.
@@ -69,7 +74,7 @@ func (s *State) rejectedWithoutLog(e Rejected) {
 
 // rejectedByCandidate notes that a member that is being added belongs to another cluster.
 func (s *State) rejectedByCandidate(e Rejected) {
-	if m := s.world.Members(); m.isJoiner(e.By) && m.Addresses[e.By] == e.Address {
+	if m := s.world.Members(); m.IsJoiner(e.By) && m.Addresses[e.By] == e.Address {
 		s.doubts().foreign.Add(e.By)
 		s.reportForeign(e.By, "err", e.Why)
 	}

@@ -3,6 +3,7 @@ package belonging
 import (
 	"slices"
 
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -34,9 +35,9 @@ func (s *State) converge(ready uint64) {
 
 // stepIsDue reports whether the loop has work now, or will have it if only time passes.
 func (s *State) stepIsDue() bool {
-	return s.misplaced || s.survey != nil || s.world.Members().awaitsPromotion() ||
+	return s.misplaced || s.survey != nil || s.world.Members().AwaitsPromotion() ||
 		s.doubled && s.world.Leader().IsSelf && (!s.knowsWhoRuns() || s.contested() != "" ||
-			s.surplus() != 0 || slices.ContainsFunc(s.displaced(), s.world.Members().isJoiner))
+			s.surplus() != 0 || slices.ContainsFunc(s.displaced(), s.world.Members().IsJoiner))
 }
 
 // Delays reports whether this leader must not accept a change yet: a new member must not get an address that
@@ -50,14 +51,14 @@ func (s *State) Delays(change *raftpb.ConfChangeV2) bool {
 func (s *State) correctAddress() (proposed bool) {
 	m := s.world.Members()
 	move := func(id uint64, address string) bool {
-		details := ChangeDetails{Addresses: map[uint64]string{id: address}}
-		return s.propose(Change(raftpb.ConfChangeUpdateNode, id, details), id, "a member has a new address", "id", id, "address", address)
+		details := membership.ChangeDetails{Addresses: map[uint64]string{id: address}}
+		return s.propose(membership.Change(raftpb.ConfChangeUpdateNode, id, details), id, "a member has a new address", "id", id, "address", address)
 	}
 	if s.misplaced {
 		return move(s.self(), s.configured[s.self()])
 	}
 	for _, r := range s.survey.sorted() {
-		if m.knows(r.id) && (r.proven || s.isThere(r)) {
+		if m.Knows(r.id) && (r.proven || s.isThere(r)) {
 			return move(r.id, r.address)
 		}
 	}
@@ -68,7 +69,7 @@ func (s *State) correctAddress() (proposed bool) {
 func (s *State) dropCandidate() (proposed bool) {
 	m := s.world.Members()
 	for _, id := range s.displaced() {
-		if !m.isJoiner(id) {
+		if !m.IsJoiner(id) {
 			continue
 		}
 		if there, fresh := s.look(m.Addresses[id]); fresh && there.ID != 0 && there.ID != id {
@@ -81,10 +82,10 @@ func (s *State) dropCandidate() (proposed bool) {
 // promote ends the addition of a candidate. If the member that it would replace is back, one of them has to move or go first.
 func (s *State) promote(id uint64) (proposed bool) {
 	m := s.world.Members()
-	if !m.isJoiner(id) {
+	if !m.IsJoiner(id) {
 		return false
 	}
-	if former := m.Candidates[id]; s.doubled && m.sharesAddress(former) && s.runs(former) {
+	if former := m.Candidates[id]; s.doubled && m.SharesAddress(former) && s.runs(former) {
 		s.declined(id, errPredecessorRuns)
 		return false
 	}
@@ -96,7 +97,7 @@ func (s *State) promote(id uint64) (proposed bool) {
 func (s *State) addApplicant() (proposed bool) {
 	m := s.world.Members()
 	for _, r := range s.survey.sorted() {
-		if m.knows(r.id) || !s.hasRoomFor(r) || !s.isThere(r) {
+		if m.Knows(r.id) || !s.hasRoomFor(r) || !s.isThere(r) {
 			continue
 		}
 		if s.IsSplit() { // it might replace the recovered member, and so choose a history in the operator's stead
@@ -104,14 +105,14 @@ func (s *State) addApplicant() (proposed bool) {
 			continue
 		}
 		there := membersAt(m.Addresses, r.address)
-		if i := slices.IndexFunc(there, m.isJoiner); i >= 0 || len(there) > 1 {
+		if i := slices.IndexFunc(there, m.IsJoiner); i >= 0 || len(there) > 1 {
 			gone := there[max(i, 0)]
 			r.nonVoter, r.heir = r.nonVoter || m.Voteless[gone], true
 			return s.remove(gone, r.id, "removing a member, because a new one has its address")
 		}
 		former := s.predecessor(there)
 		kind, details := m.Addition(r.id, r.address, former, r.nonVoter || m.NonVoter(former))
-		return s.propose(Change(kind, r.id, details), r.id, "adding a member that has asked to join", "id", r.id, "address", r.address, "replaces", former)
+		return s.propose(membership.Change(kind, r.id, details), r.id, "adding a member that has asked to join", "id", r.id, "address", r.address, "replaces", former)
 	}
 	return false
 }
@@ -135,7 +136,7 @@ func (s *State) hasRoomFor(r *request) bool {
 func (s *State) predecessor(there []uint64) uint64 {
 	m := s.world.Members()
 	for _, id := range slices.Concat(there, s.displaced()) {
-		if !m.isJoiner(id) && (!m.Replaces(id) || slices.Contains(there, id)) {
+		if !m.IsJoiner(id) && (!m.Replaces(id) || slices.Contains(there, id)) {
 			return id
 		}
 	}
@@ -196,7 +197,7 @@ func (s *State) runs(id uint64) bool { return id == s.self() || s.world.Hears(id
 func (s *State) knowsWhoRuns() bool { return s.world.Now() >= s.world.Leader().Since+ElectionTicks }
 
 func (s *State) remove(id, sakeOf uint64, text string) bool {
-	return s.propose(Change(raftpb.ConfChangeRemoveNode, id, ChangeDetails{}), sakeOf, text, "id", id, "address", s.world.Members().Addresses[id])
+	return s.propose(membership.Change(raftpb.ConfChangeRemoveNode, id, membership.ChangeDetails{}), sakeOf, text, "id", id, "address", s.world.Members().Addresses[id])
 }
 
 // propose takes a step, and returns true.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -55,7 +56,7 @@ func (w *testWorld) run(ticks int, running hosts, slow bool) {
 func (w *testWorld) roster() string {
 	var all []string
 	for _, id := range ids(w.members.Addresses) {
-		marks := strings.Repeat("?", int(oneIf(w.members.isJoiner(id)))) + strings.Repeat("-", int(oneIf(w.members.NonVoter(id))))
+		marks := strings.Repeat("?", int(oneIf(w.members.IsJoiner(id)))) + strings.Repeat("-", int(oneIf(w.members.NonVoter(id))))
 		all = append(all, fmt.Sprint(id, "@", w.members.Addresses[id], marks))
 	}
 	return strings.Join(all, " ")
@@ -94,7 +95,7 @@ func TestLeaderConverges(t *testing.T) {
 			w := newTestWorld(t)
 			w.restart(Entrance{Members: listOf(1), Peers: strings.Fields(cmp.Or(tt.peers, "a:1 a:2 a:3 a:4"))}, 1, 2, 3, 4)
 			if tt.nonVoter != 0 {
-				w.apply(Change(raftpb.ConfChangeAddLearnerNode, tt.nonVoter, ChangeDetails{}))
+				w.apply(membership.Change(raftpb.ConfChangeAddLearnerNode, tt.nonVoter, membership.ChangeDetails{}))
 			}
 			w.leader = Leader{ID: 1, IsSelf: true}
 			if tt.before != nil {
@@ -141,7 +142,7 @@ func TestLeaderWaitsWhileItHearsTwoMembersWithOneAddress(t *testing.T) {
 }
 
 func TestLongAddressIsNeitherRequestedNorGranted(t *testing.T) {
-	for size, want := range map[int]bool{MaxAddress: true, MaxAddress + 1: false} {
+	for size, want := range map[int]bool{membership.MaxAddress: true, membership.MaxAddress + 1: false} {
 		address := strings.Repeat("a", size)
 		w := newTestWorld(t)
 		w.restart(Entrance{Members: map[uint64]string{1: address}, Peers: []string{"a:2", "a:3", address}}, 1, 2, 3)

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -34,7 +35,7 @@ type enrolment struct {
 	// such answers would delay all others, and so cause more repetitions.
 	welcomed IDs
 	// running is the last running cluster that has answered, or nil.
-	running *Lineage
+	running *membership.Lineage
 	// proposal is the id that this member would give to a new cluster, or 0. hasProposed stays set once it was not 0.
 	proposal    wire.ClusterID
 	hasProposed bool
@@ -58,7 +59,7 @@ type answer struct {
 // verdict is what follows from the answers so far.
 type verdict struct {
 	// admitted is the cluster in which this member takes part, once dirs are stored; or nil.
-	admitted *Lineage
+	admitted *membership.Lineage
 	// dirs are the directory ids to store. members are the current members of a running cluster.
 	dirs, members map[uint64]string
 	proposal      wire.ClusterID
@@ -92,7 +93,7 @@ func (a *enrolment) describe(w *welcome) {
 	w.Requested, w.Unfit = a.asksToFound(), a.unfit
 	w.Join = w.Join && a.unfit == "" // hosts of the last release do not read Unfit
 	if newest != nil && newest.Members[a.self] != "" {
-		w.Added = &Lineage{Founders: newest.Founders, Cluster: newest.Cluster}
+		w.Added = &membership.Lineage{Founders: newest.Founders, Cluster: newest.Cluster}
 	}
 }
 
@@ -201,7 +202,7 @@ func (a *enrolment) propose(dirs map[uint64]string) verdict {
 			return v
 		}
 	}
-	v.admitted = &Lineage{Founders: founders, Cluster: v.proposal, Key: v.key}
+	v.admitted = &membership.Lineage{Founders: founders, Cluster: v.proposal, Key: v.key}
 	v.dirs = dirs
 	return v
 }
@@ -241,7 +242,7 @@ func (a *enrolment) enter(w *answer) verdict {
 	maps.Copy(v.dirs, w.Dirs)
 	for id := range voters {
 		other := a.answers[id]
-		if other == nil || other.Begun && !other.same(w.Lineage) {
+		if other == nil || other.Begun && !other.Same(w.Lineage) {
 			continue
 		}
 		if other.Begun || founder && other.agrees(w.Founders) {
@@ -280,7 +281,7 @@ func (a *enrolment) otherVoters(w *answer) map[uint64]string {
 
 // enterAsFounder admits this member if the cluster's id was made from its directory.
 func (a *enrolment) enterAsFounder(w *answer) verdict {
-	dirs := merged(w.Dirs, map[uint64]string{a.self: a.dirID})
+	dirs := membership.Merged(w.Dirs, map[uint64]string{a.self: a.dirID})
 	switch foundedID(a.group, w.Founders, dirs) {
 	case w.Cluster:
 		return verdict{admitted: &w.Lineage, dirs: dirs}
@@ -295,9 +296,9 @@ func (a *enrolment) enterAsFounder(w *answer) verdict {
 // The cluster's addresses count only if the cluster has added this member.
 func (a *enrolment) follow(members map[uint64]string) {
 	if members[a.self] != "" {
-		a.others = merged(a.members, members)
+		a.others = membership.Merged(a.members, members)
 	} else {
-		a.others = merged(members, a.members)
+		a.others = membership.Merged(members, a.members)
 	}
 	maps.DeleteFunc(a.others, func(id uint64, address string) bool {
 		hasOwnAddress := a.roster != nil && address == a.roster.own
@@ -319,7 +320,7 @@ func (a *enrolment) needs(id uint64, address string) bool {
 // its address. The members that it knows may all have been replaced.
 func (a *enrolment) welcomes(w *welcome) bool {
 	if a.running != nil {
-		return w.Begun && a.running.same(w.Lineage)
+		return w.Begun && a.running.Same(w.Lineage)
 	}
 	namesSelf := w.Members[a.self] != "" || w.Founders[a.self] != ""
 	return w.Begun && a.join && namesSelf

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/raft/raft/internal/replica/base"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -32,7 +34,7 @@ func (s *State) start(how Entrance) {
 		s.stay = record.Stay
 		s.begin(record.Lineage)
 	case how.Former != nil && how.Trace.Removals == 0:
-		s.takePart(Lineage{Founders: how.Former})
+		s.takePart(membership.Lineage{Founders: how.Former})
 	case alone && !how.NeedsRequest && s.world.Claim().stands(s.world.Now()):
 		s.disown(s.world.Claim().why)
 	default:
@@ -59,7 +61,7 @@ func (s *State) start(how Entrance) {
 }
 
 // takePart starts this member, and stores a Record so that a restart needs no new enrolment.
-func (s *State) takePart(l Lineage) {
+func (s *State) takePart(l membership.Lineage) {
 	store := Store{Record: &Record{Lineage: l}}
 	if a := s.enrolment; a != nil {
 		if w := a.newest(); w != nil {
@@ -76,7 +78,7 @@ func (s *State) takePart(l Lineage) {
 	s.begin(l)
 }
 
-func (s *State) begin(l Lineage) {
+func (s *State) begin(l membership.Lineage) {
 	s.phase = Member
 	s.enrolment = nil
 	s.beganAt = s.world.Now()
@@ -131,7 +133,7 @@ func (s *State) decide() {
 	v := a.evaluate()
 	if v.refusedBy != 0 {
 		s.end(fmt.Errorf("%w: member %d already knows this member as a voter or initial member, but the local data "+
-			"directory holds neither votes nor a Raft log, so this member may have lost its data", ErrIdentity, v.refusedBy))
+			"directory holds neither votes nor a Raft log, so this member may have lost its data", base.ErrIdentity, v.refusedBy))
 		return
 	}
 	s.phase = v.phase(a.self)
@@ -195,7 +197,7 @@ func (s *State) receivedWithoutLog(f *wire.Frame) {
 	case f.Kind == wire.FrameRemoved && a.trace.Removals > 0: // it waits to be added again
 	case f.Kind == wire.FrameRemoved && a.others[f.From] != "" && s.isProven(f):
 		s.removal = &removal{settled: true} // without a log, it is of no use to the voters
-		s.end(ErrRemoved)
+		s.end(base.ErrRemoved)
 	case f.Kind == wire.FrameWelcome:
 		s.answered(f)
 	case a.answers[f.From] == nil || f.Cluster != 0:
@@ -226,7 +228,7 @@ func (s *State) answered(f *wire.Frame) {
 		return
 	}
 	runsUnlisted := w.Begun && a.members[f.From] == ""
-	if runsUnlisted && a.running != nil && !a.running.same(w.Lineage) {
+	if runsUnlisted && a.running != nil && !a.running.Same(w.Lineage) {
 		return // the running cluster has added a member of another one
 	}
 	former := w.Members[a.self] != "" && (a.trace.forbids(w) || a.trace.tookPart() && slices.Contains(w.Voters, a.self))
@@ -236,7 +238,7 @@ func (s *State) answered(f *wire.Frame) {
 	a.answers[f.From] = &answer{welcome: *w, from: f.Remote, at: s.world.Now(), former: former}
 	if w.Begun && (!a.trace.tookPart() || w.Members[a.self] != "") { // after a recovery, the former cluster may still answer
 		chosen := cmp.Or(a.newest(), a.answers[f.From])
-		a.running = &Lineage{Founders: chosen.Founders, Cluster: chosen.Cluster}
+		a.running = &membership.Lineage{Founders: chosen.Founders, Cluster: chosen.Cluster}
 	}
 	s.decide()
 	if s.enrolment != nil {

@@ -5,11 +5,12 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/raftpb"
 )
 
 func TestMembershipsDifferByEachField(t *testing.T) {
-	for _, m := range []Membership{
+	for _, m := range []membership.Membership{
 		{Conf: &raftpb.ConfState{Voters: []uint64{1}}},
 		{Addresses: listOf(1)},
 		{Removed: listOf(1)},
@@ -18,12 +19,12 @@ func TestMembershipsDifferByEachField(t *testing.T) {
 		{Voteless: map[uint64]bool{1: true}},
 	} {
 		assert.True(t, m.Equal(new(m)), "%+v", m)
-		assert.False(t, m.Equal(&Membership{}), "%+v", m)
+		assert.False(t, m.Equal(&membership.Membership{}), "%+v", m)
 	}
 }
 
 func TestOnlyASuccessorMayTakeTheAddressOfAMember(t *testing.T) {
-	m := &Membership{Addresses: listOf(1, 2)}
+	m := &membership.Membership{Addresses: listOf(1, 2)}
 	for name, tt := range map[string]struct {
 		address            string
 		former             uint64
@@ -41,26 +42,26 @@ func TestOnlyASuccessorMayTakeTheAddressOfAMember(t *testing.T) {
 }
 
 func TestMemberCountsAsReplacedIfAnotherHasItsAddress(t *testing.T) {
-	m := &Membership{Addresses: listOf(1, 2), Candidates: map[uint64]uint64{2: 0}}
+	m := &membership.Membership{Addresses: listOf(1, 2), Candidates: map[uint64]uint64{2: 0}}
 	for name, tt := range map[string]struct {
-		later Membership
+		later membership.Membership
 		want  []uint64
 	}{
-		"it is replaced":           {Membership{Addresses: map[uint64]string{3: "a:1"}, Removed: listOf(1, 2)}, []uint64{1}},
-		"it is only removed":       {Membership{Addresses: listOf(2), Removed: listOf(1)}, nil},
-		"it was only a candidate":  {Membership{Addresses: map[uint64]string{1: "a:1", 3: "a:2"}, Removed: listOf(2)}, nil},
-		"it stays with no address": {Membership{Addresses: map[uint64]string{1: "", 2: "a:2"}}, nil},
+		"it is replaced":           {membership.Membership{Addresses: map[uint64]string{3: "a:1"}, Removed: listOf(1, 2)}, []uint64{1}},
+		"it is only removed":       {membership.Membership{Addresses: listOf(2), Removed: listOf(1)}, nil},
+		"it was only a candidate":  {membership.Membership{Addresses: map[uint64]string{1: "a:1", 3: "a:2"}, Removed: listOf(2)}, nil},
+		"it stays with no address": {membership.Membership{Addresses: map[uint64]string{1: "", 2: "a:2"}}, nil},
 	} {
 		assert.ElementsMatch(t, tt.want, m.ReplacedIn(&tt.later), name)
 	}
 }
 
 func TestIllegalChangeIsRefused(t *testing.T) {
-	m := &Membership{Conf: &raftpb.ConfState{Voters: []uint64{1}}, Addresses: listOf(1)}
-	_, err := m.Try(Change(raftpb.ConfChangeRemoveNode, 1, ChangeDetails{}), 1)
+	m := &membership.Membership{Conf: &raftpb.ConfState{Voters: []uint64{1}}, Addresses: listOf(1)}
+	_, err := m.Try(membership.Change(raftpb.ConfChangeRemoveNode, 1, membership.ChangeDetails{}), 1)
 	assert.Error(t, err, "it removes the last voter")
 
-	cut := Change(raftpb.ConfChangeAddLearnerNode, 2, Candidate(2, "a:2", 0))
+	cut := membership.Change(raftpb.ConfChangeAddLearnerNode, 2, membership.Candidate(2, "a:2", 0))
 	cut.Context = cut.Context[:len(cut.Context)-1]
 	_, err = m.Try(cut, 1)
 	assert.ErrorContains(t, err, "decoding")

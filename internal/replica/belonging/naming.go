@@ -3,6 +3,7 @@ package belonging
 import (
 	"log/slog"
 
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -51,20 +52,20 @@ func (s *State) lacksID(member, appliedTerm uint64) {
 			return
 		}
 	}
-	named := &Lineage{Founders: r.Founders, Cluster: newClusterID("named", s.world.Group(), s.world.Self().DirID, term), Key: s.key}
+	named := &membership.Lineage{Founders: r.Founders, Cluster: newClusterID("named", s.world.Group(), s.world.Self().DirID, term), Key: s.key}
 	s.do(Propose{
-		Change: Change(raftpb.ConfChangeUpdateNode, s.self(), ChangeDetails{Named: named}),
+		Change: membership.Change(raftpb.ConfChangeUpdateNode, s.self(), membership.ChangeDetails{Named: named}),
 		Line:   Log{Level: slog.LevelDebug, Text: "assigning an id to the cluster"},
 	})
 }
 
 // adopt stores the id that this member's cluster has got after its founding.
-func (s *State) adopt(l Lineage) {
+func (s *State) adopt(l membership.Lineage) {
 	if s.cluster != 0 || l.Cluster == 0 || l.Key == 0 {
 		return
 	}
 	r := s.world.Record()
-	if r == nil || !r.same(l) {
+	if r == nil || !r.Same(l) {
 		return // the log may also hold the id from before a recovery
 	}
 	s.cluster = l.Cluster

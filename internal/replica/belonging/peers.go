@@ -31,11 +31,11 @@ type peers struct {
 func (s *State) membersChanged() {
 	m := s.world.Members()
 	s.foundedAlone = s.foundedAlone && len(m.Conf.GetVoters()) <= 1
-	if m.isSpent(s.self()) && m.Stays[s.self()] >= s.stay {
+	if m.IsSpent(s.self()) && m.Stays[s.self()] >= s.stay {
 		s.phase = Leaving
 	}
 	s.misplaced = s.isMisplaced()
-	s.doubled = s.peers != nil && slices.ContainsFunc(ids(m.Addresses), m.sharesAddress)
+	s.doubled = s.peers != nil && slices.ContainsFunc(ids(m.Addresses), m.SharesAddress)
 	if s.peers != nil {
 		s.peers.noteMoves(m.Addresses, s.doubled)
 	}

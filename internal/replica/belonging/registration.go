@@ -2,8 +2,8 @@ package belonging
 
 import (
 	"cmp"
-	"slices"
 
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -16,14 +16,9 @@ import (
 // A snapshot of 0.14 drops the registrations, so a voter may lack one that the leader has. So the addition of a host
 // that returns repeats its registration.
 
-// isUnregistered reports whether a member is being added, and no entry of that addition is known to name its directory.
-func (m *Membership) isUnregistered(id uint64) bool {
-	return m.isJoiner(id) && !slices.Contains(m.registered, id)
-}
-
 // needsRegistration reports whether this member leads, and has yet to register the directory of a candidate.
 func (s *State) needsRegistration(id uint64) bool {
-	return s.world.Leader().IsSelf && s.world.Members().isUnregistered(id)
+	return s.world.Leader().IsSelf && s.world.Members().IsUnregistered(id)
 }
 
 // followsOldLeader reports whether the leader is known to run 0.14.
@@ -36,9 +31,9 @@ func (s *State) register(f *wire.Frame) {
 	case s.needsRegistration(id) && s.leadsWithAllMembers() && !s.world.Progress().Changing:
 		// The voters stay the same, so the checks of the addition are not repeated.
 		dir := cmp.Or(s.world.Members().Dirs[id], f.Remote.DirID)
-		details := ChangeDetails{Dirs: map[uint64]string{id: dir}, Force: true}
+		details := membership.ChangeDetails{Dirs: map[uint64]string{id: dir}, Force: true}
 		s.do(Wake{})
-		s.propose(Change(raftpb.ConfChangeUpdateNode, id, details), id, "a new member has responded", "id", id)
+		s.propose(membership.Change(raftpb.ConfChangeUpdateNode, id, details), id, "a new member has responded", "id", id)
 	case s.followsOldLeader() && s.world.DirOf(id) == "":
 		s.askBack(s.world.Leader().ID)
 	}
@@ -54,7 +49,7 @@ func (s *State) storeRegistered(id uint64) {
 // storeFromOldLeader takes the directory id of a candidate from the welcome of a member, if that leads and runs 0.14.
 func (s *State) storeFromOldLeader(from, id uint64, dir string) {
 	m := s.world.Members()
-	if dir != "" && from == s.world.Leader().ID && s.followsOldLeader() && m.isJoiner(id) && m.Dirs[id] == "" {
+	if dir != "" && from == s.world.Leader().ID && s.followsOldLeader() && m.IsJoiner(id) && m.Dirs[id] == "" {
 		s.storeDirs(id, map[uint64]string{id: dir})
 	}
 }
@@ -66,5 +61,5 @@ func (s *State) confirms(id uint64) bool {
 	if registered := m.Dirs[id]; registered != "" {
 		return registered == s.world.DirOf(id)
 	}
-	return !m.isJoiner(id) || s.followsOldLeader()
+	return !m.IsJoiner(id) || s.followsOldLeader()
 }

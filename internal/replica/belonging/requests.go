@@ -107,20 +107,20 @@ func (s *State) mayRequest(f *wire.Frame) bool {
 	switch {
 	case !s.world.Leader().IsSelf || f.Cluster != s.cluster:
 		return false
-	case !s.mayList(f.Remote.Address) || m.isSpent(f.From):
+	case !s.mayList(f.Remote.Address) || m.IsSpent(f.From):
 		return false
-	case m.knows(f.From):
+	case m.Knows(f.From):
 		if moved := m.Addresses[f.From] != f.Remote.Address; !moved {
 			return false
 		}
-		return f.Known || m.isJoiner(f.From) && s.world.DirOf(f.From) == ""
+		return f.Known || m.IsJoiner(f.From) && s.world.DirOf(f.From) == ""
 	}
 	return s.peers != nil && s.cluster != 0
 }
 
 // mayGrant reports whether a host may get the address that it asks for.
 func (s *State) mayGrant(r *request) bool {
-	return r.proven && s.world.Members().knows(r.id) || r.heir || s.expects(r.address)
+	return r.proven && s.world.Members().Knows(r.id) || r.heir || s.expects(r.address)
 }
 
 // expects reports whether an address is among the Peers of this member, or is that of a member.
@@ -137,7 +137,7 @@ func (s *State) forgetOldNews() {
 		return
 	}
 	maps.DeleteFunc(v.requests, func(id uint64, r *request) bool {
-		return now >= r.at+answerTicks || m.Addresses[id] == r.address || m.isSpent(id) || !s.mayGrant(r)
+		return now >= r.at+answerTicks || m.Addresses[id] == r.address || m.IsSpent(id) || !s.mayGrant(r)
 	})
 	maps.DeleteFunc(v.sightings, func(_ string, seen *sighting) bool { return now >= max(seen.askedAt+ElectionTicks, seen.until) })
 	if now >= v.surplusAt+ElectionTicks {

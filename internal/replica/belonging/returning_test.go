@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -36,25 +37,25 @@ func TestReturningMemberResumesItsTerm(t *testing.T) {
 }
 
 func TestReturningMemberNeedsANewStay(t *testing.T) {
-	trace := Trace{}.After(nil, &Record{Lineage: Lineage{Cluster: 1}, Stay: 10})
-	assert.True(t, trace.forbids(&welcome{Lineage: Lineage{Cluster: 1}, Offered: 10}))
-	assert.False(t, trace.forbids(&welcome{Lineage: Lineage{Cluster: 1}, Offered: 12}))
-	assert.False(t, trace.forbids(&welcome{Lineage: Lineage{Cluster: 2}, Offered: 8}), "after a recovery")
-	trace = trace.After(nil, &Record{Lineage: Lineage{Cluster: 2}, Stay: 8})
-	assert.True(t, trace.forbids(&welcome{Lineage: Lineage{Cluster: 1}, Offered: 10}), "the former cluster may still answer")
+	trace := Trace{}.After(nil, &Record{Lineage: membership.Lineage{Cluster: 1}, Stay: 10})
+	assert.True(t, trace.forbids(&welcome{Lineage: membership.Lineage{Cluster: 1}, Offered: 10}))
+	assert.False(t, trace.forbids(&welcome{Lineage: membership.Lineage{Cluster: 1}, Offered: 12}))
+	assert.False(t, trace.forbids(&welcome{Lineage: membership.Lineage{Cluster: 2}, Offered: 8}), "after a recovery")
+	trace = trace.After(nil, &Record{Lineage: membership.Lineage{Cluster: 2}, Stay: 8})
+	assert.True(t, trace.forbids(&welcome{Lineage: membership.Lineage{Cluster: 1}, Offered: 10}), "the former cluster may still answer")
 }
 
 func TestTraceHasOnlyTheFormerClustersOfARecoveredMember(t *testing.T) {
 	for _, recovered := range []bool{false, true} {
-		trace := Trace{}.After(nil, &Record{Lineage: Lineage{Cluster: 2, Formers: []wire.ClusterID{1}}, Stay: 10, Recovered: recovered})
-		assert.Equal(t, recovered, trace.forbids(&welcome{Lineage: Lineage{Cluster: 1}, Offered: 10}))
+		trace := Trace{}.After(nil, &Record{Lineage: membership.Lineage{Cluster: 2, Formers: []wire.ClusterID{1}}, Stay: 10, Recovered: recovered})
+		assert.Equal(t, recovered, trace.forbids(&welcome{Lineage: membership.Lineage{Cluster: 1}, Offered: 10}))
 	}
 }
 
 func TestFormersComeFromTheRecord(t *testing.T) {
 	w := newTestWorld(t)
 	assert.Empty(t, w.Formers())
-	w.record = &Record{Lineage: Lineage{Formers: []wire.ClusterID{0, 1}}}
+	w.record = &Record{Lineage: membership.Lineage{Formers: []wire.ClusterID{0, 1}}}
 	assert.Equal(t, []string{wire.ClusterID(1).String()}, w.Formers())
 }
 
@@ -70,8 +71,8 @@ func TestTraceForgetsNoStay(t *testing.T) {
 	} {
 		var trace Trace
 		for _, stay := range tt.had {
-			trace = trace.After(nil, &Record{Lineage: Lineage{Cluster: stay.Cluster}, Stay: stay.Number})
+			trace = trace.After(nil, &Record{Lineage: membership.Lineage{Cluster: stay.Cluster}, Stay: stay.Number})
 		}
-		assert.True(t, trace.forbids(&welcome{Lineage: Lineage{Cluster: tt.offered.Cluster}, Offered: tt.offered.Number}), name)
+		assert.True(t, trace.forbids(&welcome{Lineage: membership.Lineage{Cluster: tt.offered.Cluster}, Offered: tt.offered.Number}), name)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -16,7 +17,7 @@ func TestFoundingWithPeersNeverGoesBackToAnID(t *testing.T) {
 	appears := func(id uint64) Phase {
 		w.Handle(Identified{Address: "a:2", There: Identity{ID: id, Address: "a:2"}})
 		require.Empty(t, w.enrolment.answers)
-		w.Handle(w.welcomeOf(id, welcome{Lineage: Lineage{Founders: map[uint64]string{1: "a:1", id: "a:2"}}, Peers: peers}))
+		w.Handle(w.welcomeOf(id, welcome{Lineage: membership.Lineage{Founders: map[uint64]string{1: "a:1", id: "a:2"}}, Peers: peers}))
 		return w.Phase()
 	}
 	require.Equal(t, Founding, appears(2))
@@ -30,11 +31,11 @@ func TestFoundingWithPeersNeverGoesBackToAnID(t *testing.T) {
 func TestNewMemberAsksOnlyItsOwnCluster(t *testing.T) {
 	peers := []string{"a:1", "a:2", "a:3"}
 	leads := func(id uint64, others map[uint64]string) welcome {
-		return welcome{Begun: true, Leads: true, Lineage: lineageOf(id), Members: merged(listOf(id), others), Peers: peers}
+		return welcome{Begun: true, Leads: true, Lineage: lineageOf(id), Members: membership.Merged(listOf(id), others), Peers: peers}
 	}
 	here := map[uint64]string{9: "a:1"}
 	former := func(leader uint64) welcome {
-		return welcome{Begun: true, Lineage: lineageOf(2, 3, 9), Members: merged(listOf(2, 3), here), Dirs: dirsOf(2, 3, 9), Leader: leader}
+		return welcome{Begun: true, Lineage: lineageOf(2, 3, 9), Members: membership.Merged(listOf(2, 3), here), Dirs: dirsOf(2, 3, 9), Leader: leader}
 	}
 	for _, tt := range []struct {
 		name    string
@@ -54,7 +55,7 @@ func TestNewMemberAsksOnlyItsOwnCluster(t *testing.T) {
 		{name: "the former cluster still has a leader", why: "the cluster has a leader", answers: map[uint64]welcome{2: former(9), 3: leads(3, nil)}},
 		{name: "none of two has", answers: map[uint64]welcome{2: leads(2, nil), 3: leads(3, nil)}, why: "several clusters"},
 		{name: "only a follower answers", overdue: true, why: "the cluster has a leader", answers: map[uint64]welcome{
-			2: {Begun: true, Lineage: lineageOf(2, 3, 9), Members: merged(listOf(2, 3), here), Voters: []uint64{2, 3, 9}, Leader: 3},
+			2: {Begun: true, Lineage: lineageOf(2, 3, 9), Members: membership.Merged(listOf(2, 3), here), Voters: []uint64{2, 3, 9}, Leader: 3},
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -82,7 +83,7 @@ func TestNewMemberAsksOnlyItsOwnCluster(t *testing.T) {
 func TestMemberThatHasSeenAClusterDoesNotFound(t *testing.T) {
 	w := worldIn(t, Joining)
 	w.Handle(Identified{Address: "a:2", There: Identity{ID: 5, Address: "a:2"}})
-	w.Handle(w.welcomeOf(5, welcome{Lineage: Lineage{Founders: map[uint64]string{1: "a:1", 5: "a:2"}}, Peers: []string{"a:1", "a:2"}}))
+	w.Handle(w.welcomeOf(5, welcome{Lineage: membership.Lineage{Founders: map[uint64]string{1: "a:1", 5: "a:2"}}, Peers: []string{"a:1", "a:2"}}))
 	require.Equal(t, Asking, w.Phase())
 	require.Contains(t, w.WaitsFor(), "restart this member")
 }
@@ -110,7 +111,7 @@ func TestFoundingSurvivesALateMountBeforeAnyProposal(t *testing.T) {
 	}
 	w.Handle(Identified{Address: "a:3", There: Identity{ID: 3, Address: "a:3"}})
 	for _, id := range []uint64{2, 3} {
-		w.Handle(w.welcomeOf(id, welcome{Lineage: Lineage{Founders: listOf(1, 2, 3)}, Peers: peers}))
+		w.Handle(w.welcomeOf(id, welcome{Lineage: membership.Lineage{Founders: listOf(1, 2, 3)}, Peers: peers}))
 	}
 	require.Equal(t, Founding, w.Phase(), w.WaitsFor())
 }
@@ -120,7 +121,7 @@ func TestNewMemberThatTwoClustersListTakesThePlaceOfItsPredecessor(t *testing.T)
 	peers := []string{"a:1", "a:2", "a:3"}
 	w := newTestWorld(t)
 	w.Handle(Started{How: Entrance{Members: listOf(1), Peers: peers}})
-	for i, members := range []map[uint64]string{listOf(1, 2), merged(listOf(1, 3), map[uint64]string{9: "a:1"})} {
+	for i, members := range []map[uint64]string{listOf(1, 2), membership.Merged(listOf(1, 3), map[uint64]string{9: "a:1"})} {
 		id := uint64(i + 2)
 		w.Handle(Identified{Address: peers[i+1], There: Identity{ID: id, Address: peers[i+1]}})
 		w.Handle(w.welcomeOf(id, welcome{Begun: true, Leads: true, Lineage: lineageOf(id), Members: members, Peers: peers}))

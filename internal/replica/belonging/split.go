@@ -51,7 +51,7 @@ func (s *State) isExpelled(f *wire.Frame) bool {
 		return len(formers) == 0 || slices.Contains(formers, 0) || slices.Contains(formers, f.Cluster)
 	}
 	m := s.world.Members()
-	return f.Cluster == 0 && (m.Stays[f.From] == 0 || m.isSpent(f.From))
+	return f.Cluster == 0 && (m.Stays[f.From] == 0 || m.IsSpent(f.From))
 }
 
 // otherSide returns the hosts of the other side that this member has just met, by ascending id. A refused host
@@ -67,7 +67,7 @@ func (s *State) otherSide() []uint64 {
 
 // met notes a contact with a host of the other side. recovered says that this member is the recovered one.
 func (s *State) met(host uint64, recovered bool) {
-	if !recovered && (!s.isMember(host) || s.world.Members().isSpent(host)) {
+	if !recovered && (!s.isMember(host) || s.world.Members().IsSpent(host)) {
 		return
 	}
 	if !recovered && s.isHalfAdded() && s.isLongLeaderless() {

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"maps"
 
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -58,7 +59,7 @@ func (s *State) mark(member, index uint64) {
 		return
 	}
 	s.recovery = cmp.Or(s.recovery, &recovery{})
-	s.recovery.splitBy = merged(s.recovery.splitBy, map[uint64]uint64{member: index})
+	s.recovery.splitBy = membership.Merged(s.recovery.splitBy, map[uint64]uint64{member: index})
 	s.log(slog.LevelError, "this member refuses reads and commands", "why", s.Split())
 	s.storeMarks()
 	for _, id := range ids(s.world.Members().Addresses) {
@@ -71,7 +72,7 @@ func (s *State) mark(member, index uint64) {
 // hasRemoved reports whether the log has removed a member after an index. A Host may have returned since.
 func (s *State) hasRemoved(member, index uint64) bool {
 	m := s.world.Members()
-	return s.world.Progress().Applied >= index && (m.isSpent(member) || m.Stays[member] > index)
+	return s.world.Progress().Applied >= index && (m.IsSpent(member) || m.Stays[member] > index)
 }
 
 func (s *State) tellMarks(to uint64) {

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -28,12 +29,12 @@ func worldIn(t *testing.T, phase Phase) *testWorld {
 		w.Handle(Identified{Address: "a:2", There: Identity{ID: 2, Address: "a:2"}})
 	case Member, Leaving, Ended:
 		w.restart(how, 1, 2)
-		w.apply(Change(raftpb.ConfChangeAddLearnerNode, 3, Candidate(3, "a:3", 0)))
+		w.apply(membership.Change(raftpb.ConfChangeAddLearnerNode, 3, membership.Candidate(3, "a:3", 0)))
 		w.leader = Leader{ID: 1, IsSelf: true}
 	}
 	switch phase {
 	case Founding:
-		w.Handle(w.welcomeOf(2, welcome{Lineage: Lineage{Founders: listOf(1, 2)}, Peers: how.Peers}))
+		w.Handle(w.welcomeOf(2, welcome{Lineage: membership.Lineage{Founders: listOf(1, 2)}, Peers: how.Peers}))
 	case Joining:
 		w.Handle(w.welcomeOf(2, welcome{Begun: true, Lineage: lineageOf(2), Members: listOf(1, 2), Voters: []uint64{2}}))
 	case Leaving, Ended:
@@ -87,7 +88,7 @@ func TestEachEventInEachPhase(t *testing.T) {
 		}},
 		{"an unlisted applicant", frame(9, wire.FrameAddMe), phases{asking: "Send", founding: "Send", joining: "Send", member: "Log"}},
 		{"a listed applicant", func(w *testWorld) Event {
-			w.members = &Membership{Addresses: listOf(1)}
+			w.members = &membership.Membership{Addresses: listOf(1)}
 			request := w.frame(9, wire.FrameAddMe, w.Cluster())
 			request.Frame.Remote.Address = "a:2"
 			return request
@@ -95,7 +96,7 @@ func TestEachEventInEachPhase(t *testing.T) {
 		{"a stranger's message", frame(9, wire.FrameMessage), phases{asking: "Send", founding: "Send", joining: "Send", member: "Send", leaving: "Send"}},
 		{"commands are applied", is(Applied{}), phases{}},
 		{"its removal is applied", func(w *testWorld) Event {
-			w.members = &Membership{Addresses: listOf(2), Removed: listOf(1)}
+			w.members = &membership.Membership{Addresses: listOf(2), Removed: listOf(1)}
 			return Applied{Changed: true}
 		}, phases{member: ">Leaving"}},
 		{"the same host at an address", is(Identified{Address: "a:2", There: Identity{ID: 2, Address: "a:2"}}), phases{member: "Reach", leaving: "Reach"}},

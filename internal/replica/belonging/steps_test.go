@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -82,7 +83,7 @@ func (s *script) startWithRecord(args []string) {
 
 func (s *script) setVoters(args []string) {
 	voters := s.hosts(args[0])
-	s.members = &Membership{Conf: &raftpb.ConfState{Voters: ids(voters)}, Addresses: voters}
+	s.members = &membership.Membership{Conf: &raftpb.ConfState{Voters: ids(voters)}, Addresses: voters}
 	maps.Copy(s.dirs, dirsOf(ids(voters)...))
 }
 
@@ -124,21 +125,21 @@ var logSteps = steps{
 	"register": func(s *script, args []string) {
 		id := s.number(args[0])
 		dir := append(args, testDirOf(id))[1]
-		s.change(Change(raftpb.ConfChangeUpdateNode, id, ChangeDetails{Dirs: map[uint64]string{id: dir}}))
+		s.change(membership.Change(raftpb.ConfChangeUpdateNode, id, membership.ChangeDetails{Dirs: map[uint64]string{id: dir}}))
 	},
 	// promote 4: ends the addition. If it replaces a voter, the configuration stays joint.
 	"promote": func(s *script, args []string) { s.change(s.members.Completion(s.number(args[0]))) },
 	"remove": func(s *script, args []string) {
-		s.change(Change(raftpb.ConfChangeRemoveNode, s.number(args[0]), ChangeDetails{}))
+		s.change(membership.Change(raftpb.ConfChangeRemoveNode, s.number(args[0]), membership.ChangeDetails{}))
 	},
 	// plan 1@b:1: like move, but an operator has called Move.
 	"plan": func(s *script, args []string) {
 		id, _ := s.host(args[0])
-		s.change(Change(raftpb.ConfChangeUpdateNode, id, ChangeDetails{Addresses: s.hosts(args[0]), Moved: id}))
+		s.change(membership.Change(raftpb.ConfChangeUpdateNode, id, membership.ChangeDetails{Addresses: s.hosts(args[0]), Moved: id}))
 	},
 	"move": func(s *script, args []string) {
 		id, _ := s.host(args[0])
-		s.change(Change(raftpb.ConfChangeUpdateNode, id, ChangeDetails{Addresses: s.hosts(args[0])}))
+		s.change(membership.Change(raftpb.ConfChangeUpdateNode, id, membership.ChangeDetails{Addresses: s.hosts(args[0])}))
 	},
 }
 
@@ -146,7 +147,7 @@ func (s *script) change(c *raftpb.ConfChangeV2) {
 	next, err := s.members.Try(c, 10)
 	require.NoError(s.t, err, s.place)
 	s.members = next
-	details, err := ReadDetails(c.Context)
+	details, err := membership.ReadDetails(c.Context)
 	require.NoError(s.t, err, s.place)
 	s.handle(Applied{Changed: true, Moved: details.Moved})
 }
@@ -169,7 +170,9 @@ var eventSteps = steps{
 		s.answer(args, welcome{Begun: true, Lineage: l, Members: l.Founders, Voters: all, Dirs: dirsOf(all...)})
 	},
 	// new 2 1,2: member 2 answers that it has no log, and has these Members in its Config.
-	"new": func(s *script, args []string) { s.answer(args, welcome{Lineage: Lineage{Founders: s.hosts(args[1])}}) },
+	"new": func(s *script, args []string) {
+		s.answer(args, welcome{Lineage: membership.Lineage{Founders: s.hosts(args[1])}})
+	},
 	// finds 5@a:2: that host, or none for 0, answers at the address. Fields of Identity may follow.
 	"finds": func(s *script, args []string) {
 		id, address := s.host(args[0])

@@ -1,6 +1,7 @@
 package belonging
 
 import (
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -71,7 +72,7 @@ func (s *State) Counts(f *wire.Frame) bool {
 
 // MayFetch reports whether a host may receive a snapshot of this group.
 func (s *State) MayFetch(from *wire.Remote, cluster wire.ClusterID) bool {
-	return s.isOurs(from.ID, cluster) && !s.world.Members().isSpent(from.ID) && s.isMember(from.ID) && s.world.DirOf(from.ID) == from.DirID
+	return s.isOurs(from.ID, cluster) && !s.world.Members().IsSpent(from.ID) && s.isMember(from.ID) && s.world.DirOf(from.ID) == from.DirID
 }
 
 // IsForeign reports whether a member that is being added is known to belong to another cluster.
@@ -157,7 +158,7 @@ func (s *State) welcomed(f *wire.Frame) {
 		return
 	}
 	d := s.doubts()
-	own := Lineage{Founders: record.Founders, Cluster: s.cluster}
+	own := membership.Lineage{Founders: record.Founders, Cluster: s.cluster}
 	d.foreign.Remove(f.From)
 	if w.Begun && s.cluster != 0 && w.Cluster == s.cluster && (s.isProven(f) || w.Key == s.key) {
 		s.noteStay(f, w)
@@ -165,12 +166,12 @@ func (s *State) welcomed(f *wire.Frame) {
 	switch {
 	case s.hasLeft(f.From):
 	case !w.Begun:
-		if m.isUnregistered(f.From) && w.Added != nil && w.Added.same(own) {
+		if m.IsUnregistered(f.From) && w.Added != nil && w.Added.Same(own) {
 			s.register(f)
 		} else if listed && s.cluster == 0 && record.Founders[f.From] != "" { // no cluster id names the directory of a late founder
 			s.storeDirs(f.From, map[uint64]string{f.From: f.Remote.DirID})
 		}
-	case !w.same(own):
+	case !w.Same(own):
 		if listed {
 			d.foreign.Add(f.From)
 			s.noteIfStray(w)
@@ -239,7 +240,7 @@ func (s *State) invite(id uint64) {
 	if there := s.world.Dialed(id); dir == "" && there != nil {
 		dir = there.DirID
 	}
-	if s.world.Members().isJoiner(id) && dir != "" {
+	if s.world.Members().IsJoiner(id) && dir != "" {
 		s.welcome(id, dir)
 	}
 	s.introduceTo(id)
@@ -254,6 +255,6 @@ func (s *State) isUnchecked(id uint64) bool {
 	if s.world.DirOf(id) == "" {
 		return true
 	}
-	silentCandidate := m.isJoiner(id) && !heard
+	silentCandidate := m.IsJoiner(id) && !heard
 	return silentCandidate || s.MayBeFormer(id)
 }

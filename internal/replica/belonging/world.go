@@ -3,6 +3,7 @@ package belonging
 import (
 	"log/slog"
 
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -18,7 +19,7 @@ type World interface {
 	// Ticks converts a number of seconds, and may return 0.
 	Ticks(seconds int) uint64
 	// Members returns the members after the last entry that the machine has got.
-	Members() *Membership
+	Members() *membership.Membership
 	// Record returns the durable record, or nil.
 	Record() *Record
 	// Progress says how far this member has got.
@@ -130,7 +131,7 @@ type (
 	// members, and Named if they give the cluster an id. Moved is ChangeDetails.Moved, unless the member had that entry at its start.
 	Applied struct {
 		Changed bool
-		Named   *Lineage
+		Named   *membership.Lineage
 		Moved   uint64
 	}
 	// Identified ends an action Identify.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -18,7 +19,7 @@ type testWorld struct {
 	State
 	t        *testing.T
 	now      uint64
-	members  *Membership
+	members  *membership.Membership
 	record   *Record
 	progress Progress
 	leader   Leader
@@ -29,20 +30,20 @@ type testWorld struct {
 }
 
 func newTestWorld(t *testing.T) *testWorld {
-	w := &testWorld{t: t, members: &Membership{}, dirs: dirsOf(1)}
+	w := &testWorld{t: t, members: &membership.Membership{}, dirs: dirsOf(1)}
 	w.Init(w, 7)
 	return w
 }
 
-func (w *testWorld) Self() *wire.Remote             { return testRemote(1) }
-func (w *testWorld) Group() uint64                  { return 0 }
-func (w *testWorld) Now() uint64                    { return w.now }
-func (w *testWorld) Ticks(int) uint64               { return 0 }
-func (w *testWorld) Members() *Membership           { return w.members }
-func (w *testWorld) RunsLastRelease(id uint64) bool { return w.old.Has(id) }
-func (w *testWorld) Record() *Record                { return w.record }
-func (w *testWorld) Progress() Progress             { return w.progress }
-func (w *testWorld) Leader() Leader                 { return w.leader }
+func (w *testWorld) Self() *wire.Remote              { return testRemote(1) }
+func (w *testWorld) Group() uint64                   { return 0 }
+func (w *testWorld) Now() uint64                     { return w.now }
+func (w *testWorld) Ticks(int) uint64                { return 0 }
+func (w *testWorld) Members() *membership.Membership { return w.members }
+func (w *testWorld) RunsLastRelease(id uint64) bool  { return w.old.Has(id) }
+func (w *testWorld) Record() *Record                 { return w.record }
+func (w *testWorld) Progress() Progress              { return w.progress }
+func (w *testWorld) Leader() Leader                  { return w.leader }
 func (w *testWorld) LastHeard(id uint64) (uint64, bool) {
 	return w.now * oneIf(w.Hears(id)), w.Hears(id)
 }
@@ -70,7 +71,7 @@ func (w *testWorld) welcomeOf(from uint64, answer welcome) Received {
 
 // restart starts member 1 with the log of a cluster with these voters.
 func (w *testWorld) restart(how Entrance, voters ...uint64) {
-	w.members = &Membership{Conf: &raftpb.ConfState{Voters: voters}, Addresses: listOf(voters...)}
+	w.members = &membership.Membership{Conf: &raftpb.ConfState{Voters: voters}, Addresses: listOf(voters...)}
 	w.record, w.dirs = &Record{Lineage: lineageOf(voters...)}, dirsOf(voters...)
 	w.Handle(Started{How: how})
 	require.Equal(w.t, Member, w.Phase())

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -235,7 +236,7 @@ type difference struct {
 	mixed  bool // the members run different versions of the application
 }
 
-func (d difference) Unwrap() error { return ErrDiverged }
+func (d difference) Unwrap() error { return base.ErrDiverged }
 
 func (d difference) Error() string {
 	what := "other bytes in their snapshots"
@@ -254,7 +255,7 @@ func (d difference) Error() string {
 			"for equal states: rule that out before you replace a member"
 	}
 	if d.proven {
-		return fmt.Sprintf("%v: at index %d, %s", ErrDiverged, d.index, who)
+		return fmt.Sprintf("%v: at index %d, %s", base.ErrDiverged, d.index, who)
 	}
 	return fmt.Sprintf("replica: at index %d, %s. Either the states differ because Apply is not deterministic, "+
 		"or equal states are serialized differently (map order, compression, database pages, different versions). "+

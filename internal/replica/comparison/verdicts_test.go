@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -123,7 +124,7 @@ func TestDigestIsTestedBeforeAVerdict(t *testing.T) {
 			f.Receive(f.view, Member{ID: 3}, reports[2])
 			err := f.advance()[0].Err
 			require.Error(t, err)
-			assert.Equal(t, tt.want != "===", errors.Is(err, ErrDiverged))
+			assert.Equal(t, tt.want != "===", errors.Is(err, base.ErrDiverged))
 			assert.Equal(t, tt.want, f.verdicts())
 		})
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/core/corehooks"
 	"github.com/raft/raft/internal/replica/admission"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/restore"
 	"github.com/raft/raft/internal/replica/wire"
@@ -80,7 +81,7 @@ func (a *applying) releaseMemory() { a.deferred = unlessEmpty(a.deferred) }
 //     machine's database could have the new state while the log is still the old one.
 type deferred struct {
 	mark     uint64
-	snapshot *SnapshotInfo
+	snapshot *base.SnapshotInfo
 	entries  []*raftpb.Entry
 }
 
@@ -106,7 +107,7 @@ func (g *Group) commitAfter(mark uint64, entries []*raftpb.Entry) error {
 
 // deferSnapshot makes a received snapshot wait for the write with this mark. The snapshot includes the
 // entries that were deferred before.
-func (a *applying) deferSnapshot(mark uint64, info *SnapshotInfo) {
+func (a *applying) deferSnapshot(mark uint64, info *base.SnapshotInfo) {
 	a.deferred = []deferred{{mark: mark, snapshot: info}}
 }
 
@@ -261,7 +262,7 @@ func (g *Group) applyChange(e *raftpb.Entry) (*raftpb.ConfChangeV2, error) {
 }
 
 // install replaces the members and the state machine's state by those of a received snapshot.
-func (g *Group) install(info *SnapshotInfo) {
+func (g *Group) install(info *base.SnapshotInfo) {
 	g.counts.Received++
 	g.applying.index, g.applying.term = info.Index, info.Term
 	g.health.Handed(info.Index, g.engine.now)

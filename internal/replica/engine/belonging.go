@@ -10,6 +10,7 @@ import (
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/core/corehooks"
 	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/internal/sys/reuse"
 	"github.com/raft/raft/raftlog"
@@ -163,7 +164,7 @@ func (g *Group) takePart(founders map[uint64]string) error {
 	var peers []raft.Peer
 	ids := slices.Sorted(maps.Keys(founders))
 	for _, id := range ids {
-		details := belonging.ChangeDetails{Addresses: map[uint64]string{id: founders[id]}}
+		details := membership.ChangeDetails{Addresses: map[uint64]string{id: founders[id]}}
 		peers = append(peers, raft.Peer{ID: id, Context: details.Context()})
 	}
 	g.campaignIfFirst(ids)

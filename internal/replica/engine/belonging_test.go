@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -26,7 +27,7 @@ func listOf(ids ...uint64) map[uint64]string {
 // welcome has some fields of the answer to an introduction.
 type welcome struct {
 	Begun bool
-	belonging.Lineage
+	membership.Lineage
 	Members map[uint64]string
 	DirID   string `json:"Life"`
 }
@@ -59,7 +60,7 @@ func welcomeFrame(t *testing.T, from uint64, w welcome) wire.Frame {
 func TestEnrolmentIgnoresLateAnswers(t *testing.T) {
 	m := startEngineMember(t, listOf(1, 2), nil)
 	m.step()
-	m.in.Frames = []wire.Frame{welcomeFrame(t, 2, welcome{Lineage: belonging.Lineage{Founders: listOf(1, 2)}, DirID: testDirOf(1)})}
+	m.in.Frames = []wire.Frame{welcomeFrame(t, 2, welcome{Lineage: membership.Lineage{Founders: listOf(1, 2)}, DirID: testDirOf(1)})}
 	m.step()
 	var proposed welcome
 	require.NoError(t, json.Unmarshal(m.sent(&Input{Frames: []wire.Frame{known(wire.Frame{From: 2, Kind: wire.FrameIntroduction}, 0)}}, 2).Data, &proposed))
@@ -92,7 +93,7 @@ func TestEnrolmentEndsOnlyIfANeededMemberRejectsIt(t *testing.T) {
 // news of its removal.
 func TestMemberBelievesOnlyItsCluster(t *testing.T) {
 	const own, other, key = 1, 2, testKey
-	ours, theirs := belonging.Lineage{Founders: listOf(1, 2)}, belonging.Lineage{Founders: listOf(2)}
+	ours, theirs := membership.Lineage{Founders: listOf(1, 2)}, membership.Lineage{Founders: listOf(2)}
 	for _, tt := range []struct {
 		name     string
 		from     uint64
@@ -112,12 +113,12 @@ func TestMemberBelievesOnlyItsCluster(t *testing.T) {
 		{name: "a stranger that names itself", from: 9, cluster: own, welcomes: map[uint64]welcome{9: {Lineage: ours, Members: listOf(1, 2, 9)}}},
 		{name: "a new member that a member names", from: 9, cluster: own, welcomes: map[uint64]welcome{2: {Lineage: ours, Members: listOf(1, 2, 9)}}, follows: true, removed: true},
 		{name: "named by another cluster", from: 9, cluster: own, welcomes: map[uint64]welcome{2: {Lineage: theirs, Members: listOf(1, 2, 9)}}},
-		{name: "a new member with the key", from: 9, cluster: own, welcomes: map[uint64]welcome{9: {Lineage: belonging.Lineage{Cluster: own, Key: key}, Members: listOf(9)}}, follows: true, removed: true},
-		{name: "a stranger, while there is no leader", from: 9, cluster: own, silence: 5 * ElectionTicks, welcomes: map[uint64]welcome{9: {Lineage: belonging.Lineage{Cluster: own}, Members: listOf(9)}}},
+		{name: "a new member with the key", from: 9, cluster: own, welcomes: map[uint64]welcome{9: {Lineage: membership.Lineage{Cluster: own, Key: key}, Members: listOf(9)}}, follows: true, removed: true},
+		{name: "a stranger, while there is no leader", from: 9, cluster: own, silence: 5 * ElectionTicks, welcomes: map[uint64]welcome{9: {Lineage: membership.Lineage{Cluster: own}, Members: listOf(9)}}},
 		{name: "a stranger with our founders, while there is neither an id nor a leader", from: 9, unnamed: true, silence: 5 * ElectionTicks, welcomes: map[uint64]welcome{9: {Lineage: ours, Members: listOf(9)}}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			l := belonging.Lineage{Founders: ours.Founders, Cluster: own, Key: key}
+			l := membership.Lineage{Founders: ours.Founders, Cluster: own, Key: key}
 			if tt.unnamed {
 				l = ours
 			}

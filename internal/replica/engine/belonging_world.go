@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -13,7 +14,7 @@ type world Group
 func (w *world) Self() *wire.Remote                  { return &w.engine.cfg.Self }
 func (w *world) Group() uint64                       { return w.id }
 func (w *world) Now() uint64                         { return w.engine.now }
-func (w *world) Members() *belonging.Membership      { return w.members }
+func (w *world) Members() *membership.Membership     { return w.members }
 func (w *world) LastHeard(id uint64) (uint64, bool)  { return w.heard.get(id) }
 func (w *world) Hears(id uint64) bool                { return (*Group)(w).hears(id) }
 func (w *world) DirOf(id uint64) string              { return w.engine.dirOf(id) }

@@ -1,13 +1,8 @@
 package engine
 
 import (
-	"fmt"
-
 	"github.com/raft/raft/internal/replica/belonging"
 )
-
-// ErrJoins refuses a request for a bootstrap. Another initial member may still take it.
-var ErrJoins = fmt.Errorf("%w: Join is set, so this member begins no cluster: if the cluster is new, ask a member without Join", ErrConfig)
 
 // Bootstrap lets this member begin a new cluster, if it is new.
 func (g *Group) Bootstrap() { g.belong(belonging.Requested{}) }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
@@ -165,7 +166,7 @@ func TestStuckGroupsDoNotBlockAnother(t *testing.T) {
 			require.Greater(t, h.engine.budget.used, int64(testBudget*9/10))
 
 			for _, g := range h.groups {
-				h.event(func(e *Engine) { e.Remove(g, ErrClosed) })
+				h.event(func(e *Engine) { e.Remove(g, base.ErrClosed) })
 			}
 			h.run()
 			require.Zero(t, h.engine.budget.used, "ended groups give their shares back")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/admission"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -134,8 +135,8 @@ func TestCallsEndWithReceivedSnapshot(t *testing.T) {
 	earlier, same, later := proposedCall(2), proposedCall(3), proposedCall(4)
 	q := calls{self: 1, first: 10, proposed: []*Call{earlier, nil, same, later}}
 	q.replaced(3)
-	assert.ErrorIs(t, earlier.Err, ErrUnknownOutcome)
-	assert.ErrorIs(t, same.Err, ErrUnknownOutcome)
+	assert.ErrorIs(t, earlier.Err, base.ErrUnknownOutcome)
+	assert.ErrorIs(t, same.Err, base.ErrUnknownOutcome)
 	assert.Empty(t, later.Done)
 	assert.Nil(t, q.take(wire.Tag{Origin: 1, Seq: 12}))
 	assert.Same(t, later, q.take(wire.Tag{Origin: 1, Seq: 13}))

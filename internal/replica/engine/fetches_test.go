@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -55,7 +56,7 @@ func TestFetchThatFails(t *testing.T) {
 		endsWith  error
 	}{
 		"ends a leader":                 {func(*engineMember) {}, io.ErrUnexpectedEOF},
-		"changes nothing after the end": {enterEnded, ErrClosed},
+		"changes nothing after the end": {enterEnded, base.ErrClosed},
 		"waits until a loss is stored":  {enterHalted, nil},
 		"is ignored after the leader's term": {func(m *engineMember) {
 			m.deliver(wire.Frame{Kind: wire.FrameMessage, Message: &raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, To: 1, Term: 7}})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/core/corehooks"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/comparison"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
@@ -19,7 +20,7 @@ type GroupConfig struct {
 	Log      *raftlog.Group
 	// Snapshots are the snapshots that fit the log. The state machine has the state of the newest
 	// one, or a later state.
-	Snapshots  []*SnapshotInfo
+	Snapshots  []*base.SnapshotInfo
 	Interval   int64  // bytes of log between two snapshots
 	Persistent bool   // the state machine keeps its state on disk
 	Pinner     bool   // it is also a replica.Pinner
@@ -58,7 +59,7 @@ func NewGroup(cfg GroupConfig) (*Group, error) {
 	if err != nil {
 		return nil, err
 	}
-	from := &SnapshotInfo{Members: noMembers}
+	from := &base.SnapshotInfo{Members: noMembers}
 	if n := len(cfg.Snapshots); n > 0 {
 		from = cfg.Snapshots[n-1]
 	}

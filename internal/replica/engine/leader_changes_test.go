@@ -7,8 +7,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/health"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -17,7 +18,7 @@ import (
 // when package raft has already made the member the leader, but g.leader.isSelf is still false.
 func TestMembershipChangeIsCheckedByNewLeader(t *testing.T) {
 	m := startEngineMember(t, map[uint64]string{1: "a:1"}, nil)
-	change := NewChange(belonging.Change(raftpb.ConfChangeAddLearnerNode, 1, belonging.Candidate(1, "a:1", 0)))
+	change := NewChange(membership.Change(raftpb.ConfChangeAddLearnerNode, 1, membership.Candidate(1, "a:1", 0)))
 	var judged []refusal
 	for range 20 {
 		m.write()
@@ -45,23 +46,23 @@ func TestMembershipLeaderRefusesInvalidChanges(t *testing.T) {
 	for name, tt := range map[string]struct {
 		kind    raftpb.ConfChangeType
 		id      uint64
-		details belonging.ChangeDetails
+		details membership.ChangeDetails
 		want    refusal
 	}{
-		"add a member":                   {add, 2, belonging.Candidate(2, "a:2", 0), accepted},
-		"add a known one":                {add, 1, belonging.Candidate(1, "a:2", 0), RefusedKnown},
-		"add one at the same address":    {add, 2, belonging.Candidate(2, "a:1", 0), refusedAddress},
-		"replace one at its address":     {add, 2, belonging.Candidate(2, "a:1", 1), accepted},
-		"remove an unknown one":          {raftpb.ConfChangeRemoveNode, 2, belonging.ChangeDetails{}, RefusedUnknown},
-		"remove the last voter":          {raftpb.ConfChangeRemoveNode, 1, belonging.ChangeDetails{}, refusedLast},
-		"remove the last voter by force": {raftpb.ConfChangeRemoveNode, 1, belonging.ChangeDetails{Force: true}, refusedLast},
+		"add a member":                   {add, 2, membership.Candidate(2, "a:2", 0), accepted},
+		"add a known one":                {add, 1, membership.Candidate(1, "a:2", 0), RefusedKnown},
+		"add one at the same address":    {add, 2, membership.Candidate(2, "a:1", 0), refusedAddress},
+		"replace one at its address":     {add, 2, membership.Candidate(2, "a:1", 1), accepted},
+		"remove an unknown one":          {raftpb.ConfChangeRemoveNode, 2, membership.ChangeDetails{}, RefusedUnknown},
+		"remove the last voter":          {raftpb.ConfChangeRemoveNode, 1, membership.ChangeDetails{}, refusedLast},
+		"remove the last voter by force": {raftpb.ConfChangeRemoveNode, 1, membership.ChangeDetails{Force: true}, refusedLast},
 	} {
 		t.Run(name, func(t *testing.T) {
-			change := NewChange(belonging.Change(tt.kind, tt.id, tt.details))
+			change := NewChange(membership.Change(tt.kind, tt.id, tt.details))
 			assert.Equal(t, tt.want, m.g.judge(change.change))
 		})
 	}
-	unreadable := belonging.Change(add, 2, belonging.ChangeDetails{})
+	unreadable := membership.Change(add, 2, membership.ChangeDetails{})
 	unreadable.Context = append(make([]byte, wire.TagSize), '[')
 	assert.Equal(t, refusedIllegal, m.g.judge(unreadable), "in the log, it would stop all members")
 }
@@ -74,8 +75,8 @@ func TestMembershipLeaderRefusesNothingByOutdatedMembers(t *testing.T) {
 		m.step()
 		m.write()
 	}
-	add := NewChange(belonging.Change(raftpb.ConfChangeAddLearnerNode, 2, belonging.Candidate(2, "a:2", 0)))
-	move := NewChange(belonging.Change(raftpb.ConfChangeUpdateNode, 2, belonging.ChangeDetails{Addresses: map[uint64]string{2: "b:2"}}))
+	add := NewChange(membership.Change(raftpb.ConfChangeAddLearnerNode, 2, membership.Candidate(2, "a:2", 0)))
+	move := NewChange(membership.Change(raftpb.ConfChangeUpdateNode, 2, membership.ChangeDetails{Addresses: map[uint64]string{2: "b:2"}}))
 	require.Equal(t, RefusedUnknown, m.g.judge(move.change))
 
 	m.event(func(e *Engine) {
@@ -102,11 +103,11 @@ func TestLeaderJudgesForwardedProposals(t *testing.T) {
 	}{
 		"a command":            {2, command, nil, nil},
 		"of a removed member":  {3, command, nil, refusedSender},
-		"with a full disk":     {2, command, ErrFull, refusedFull},
+		"with a full disk":     {2, command, base.ErrFull, refusedFull},
 		"an unreadable change": {2, unreadable, nil, refusedIllegal},
 	} {
 		g := newRetainingLeader(t).g
-		g.members = &belonging.Membership{Conf: &raftpb.ConfState{Voters: []uint64{1, 2}}, Removed: map[uint64]string{3: "a:3"}}
+		g.members = &membership.Membership{Conf: &raftpb.ConfState{Voters: []uint64{1, 2}}, Removed: map[uint64]string{3: "a:3"}}
 		g.engine.SetFull(tt.full)
 		assert.Equal(t, tt.want, g.judgeForwarded(&raftpb.Message{From: tt.from, Entries: []*raftpb.Entry{tt.entry}}), name)
 	}
@@ -125,7 +126,7 @@ func TestLeaderIgnoresForwardedHandoverToSilentMember(t *testing.T) {
 // A member that replays its log may know of a removal, but not of the return after it.
 func TestMembershipOnlyALeaderCallsAProposerRemoved(t *testing.T) {
 	m := newEngineMember(t)
-	m.g.members = &belonging.Membership{Removed: map[uint64]string{2: "a:2"}}
+	m.g.members = &membership.Membership{Removed: map[uint64]string{2: "a:2"}}
 	assert.Equal(t, tryAgain, m.g.judgeForwarded(&raftpb.Message{From: 2}))
 	m.g.leader.isSelf = true
 	assert.Equal(t, refusedSender, m.g.judgeForwarded(&raftpb.Message{From: 2}))
@@ -144,7 +145,7 @@ func TestFollowerKeepsTheLastIntactStateUnderALeaderOfTheLastRelease(t *testing.
 		m := newEngineMember(t)
 		m.engine.greeted(&wire.Remote{ID: 2, DirID: testDirOf(2), Current: tt.current})
 		require.NoError(t, m.g.rn.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, To: 1, Term: 5}))
-		removal := belonging.Change(raftpb.ConfChangeRemoveNode, 1, belonging.ChangeDetails{Force: tt.force})
+		removal := membership.Change(raftpb.ConfChangeRemoveNode, 1, membership.ChangeDetails{Force: tt.force})
 		got := m.g.judge(removal)
 		if got == tryAgain {
 			status := Status{ID: 2, Flawed: tt.flawed, Answer: &health.Answer{}}

@@ -6,6 +6,7 @@ import (
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/comparison"
 	"github.com/raft/raft/internal/replica/health"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -65,7 +66,7 @@ func (c *census) told(a statusAnswer) {
 }
 
 // judgeCopies decides whether a change may remove the last intact state. After copiesAsked, call it again.
-func (g *Group) judgeCopies(change *raftpb.ConfChangeV2, details *belonging.ChangeDetails) copiesVerdict {
+func (g *Group) judgeCopies(change *raftpb.ConfChangeV2, details *membership.ChangeDetails) copiesVerdict {
 	var leaving, completed belonging.IDs
 	for _, c := range change.GetChanges() {
 		switch {

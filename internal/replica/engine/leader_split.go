@@ -1,18 +1,15 @@
 package engine
 
 import (
-	"errors"
 	"fmt"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/raftpb"
 )
 
-// ErrSplit is replica.ErrSplit.
-var ErrSplit = errors.New("replica: two clusters exist")
-
 // errFormerSide is the refusal of a member for which belonging.State.IsSplit holds.
 var errFormerSide = fmt.Errorf("%w: a member was recovered, and has run without this cluster, which therefore refuses reads and commands: "+
-	"see https://github.com/raft/raft/blob/main/docs/operate/disasters.md#two-clusters", ErrSplit)
+	"see https://github.com/raft/raft/blob/main/docs/operate/disasters.md#two-clusters", base.ErrSplit)
 
 // judgeSplit keeps a recovered member in this cluster while it runs. Its removal ends the refusal, so both clusters
 // would acknowledge commands. A contact from before the request proves nothing: the operator may have just stopped it.

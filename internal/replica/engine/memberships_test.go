@@ -5,13 +5,13 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/raftpb"
 )
 
 func TestEqualMembershipsShareMemory(t *testing.T) {
-	of := func(voters ...uint64) *belonging.Membership {
-		m := &belonging.Membership{Conf: &raftpb.ConfState{Voters: voters}, Addresses: map[uint64]string{}}
+	of := func(voters ...uint64) *membership.Membership {
+		m := &membership.Membership{Conf: &raftpb.ConfState{Voters: voters}, Addresses: map[uint64]string{}}
 		for _, id := range voters {
 			m.Addresses[id] = "address"
 		}
@@ -25,7 +25,7 @@ func TestEqualMembershipsShareMemory(t *testing.T) {
 	moved.Addresses[2] = "another"
 	learner.Conf.Learners = []uint64{3}
 	left.Removed = map[uint64]string{3: "address"}
-	for _, other := range []*belonging.Membership{of(1), moved, learner, left} {
+	for _, other := range []*membership.Membership{of(1), moved, learner, left} {
 		assert.Same(t, other, s.share(other))
 	}
 	for id := range uint64(len(s.newest)) {

@@ -6,7 +6,8 @@ import (
 	"fmt"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/base"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftpb"
 )
@@ -15,12 +16,12 @@ import (
 // an index that it reaches back to. They are the data of the log's own snapshot record, which earlier versions ignore.
 
 type loggedMembers struct {
-	belonging.Membership
+	membership.Membership
 	// OnDisk says that the machine keeps its state on disk. Version 0.6 does not store it.
 	OnDisk bool `json:",omitzero"`
 }
 
-func (s *snapshots) encodeMembers(m belonging.Membership) []byte {
+func (s *snapshots) encodeMembers(m membership.Membership) []byte {
 	m.Conf = nil // the metadata have it
 	// Maps of numbers and texts cannot fail.
 	data, _ := json.Marshal(loggedMembers{Membership: m, OnDisk: s.persistent})
@@ -38,13 +39,13 @@ func IsStateOnDisk(log *raftlog.Group) bool {
 }
 
 // LoggedMembers returns the members that the log holds, as a snapshot without a file. It is nil if they are missing or too old.
-func LoggedMembers(log *raftlog.Group) *SnapshotInfo {
+func LoggedMembers(log *raftlog.Group) *base.SnapshotInfo {
 	record, err := log.Snapshot()
 	if err != nil || len(record.GetData()) == 0 {
 		return nil
 	}
 	meta := record.GetMetadata()
-	members := &belonging.Membership{}
+	members := &membership.Membership{}
 	if term, err := log.Term(meta.GetIndex()); err != nil || term != meta.GetTerm() {
 		return nil
 	}
@@ -52,7 +53,7 @@ func LoggedMembers(log *raftlog.Group) *SnapshotInfo {
 		return nil
 	}
 	members.Conf = meta.GetConfState()
-	return &SnapshotInfo{Index: meta.GetIndex(), Term: meta.GetTerm(), Members: members, Stateless: true}
+	return &base.SnapshotInfo{Index: meta.GetIndex(), Term: meta.GetTerm(), Members: members, Stateless: true}
 }
 
 // logMembers stores the members of the newest snapshot, if the log was cut beyond the stored ones.

@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/raft/raft/raftlog"
+import (
+	"github.com/raft/raft/internal/replica/base"
+	"github.com/raft/raft/raftlog"
+)
 
 // If no member can give a good state, a replica.Resumer tries its own again.
 
@@ -10,7 +13,7 @@ type Resumption struct {
 	Log  *raftlog.Group
 	Last uint64
 	// From is the snapshot to restore first, or nil. With a snapshot, the answer is Engine.Mended or Engine.StateDamaged.
-	From *SnapshotInfo
+	From *base.SnapshotInfo
 }
 
 // resumeTicks lie between two attempts.
@@ -21,7 +24,7 @@ func (w *mendWork) mayResume(n *node, s *snapshots) bool {
 	return w.isIdle(s) && due && !w.mayFindDonor(n)
 }
 
-func (w *mendWork) resume(n *node, from *SnapshotInfo) {
+func (w *mendWork) resume(n *node, from *base.SnapshotInfo) {
 	w.resuming = true
 	w.upTo = n.applying.index
 	n.engine.out.Tasks = append(n.engine.out.Tasks, Task{Group: n.group, Resume: &Resumption{Log: n.log, Last: w.upTo, From: from}})

@@ -7,7 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/base"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -18,8 +19,8 @@ func TestMendingSnapshotWaitsForTheTermOfItsSender(t *testing.T) {
 		rn, err := raft.NewRawNode(&raft.Config{ID: 1, Storage: raft.NewMemoryStorage(), Logger: logger})
 		require.NoError(t, err)
 		require.NoError(t, rn.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, To: 1, Term: term}))
-		members := &belonging.Membership{Conf: &raftpb.ConfState{Voters: []uint64{1, 2, 3}}}
-		w := search{offeredIn: 4, file: &SnapshotInfo{Index: 9, Term: 2, Members: members}}
+		members := &membership.Membership{Conf: &raftpb.ConfState{Voters: []uint64{1, 2, 3}}}
+		w := search{offeredIn: 4, file: &base.SnapshotInfo{Index: 9, Term: 2, Members: members}}
 		w.commitFile(&node{engine: &Engine{self: 1}, rn: rn, logger: logger})
 		require.Equal(t, taken, rn.BasicStatus().Commit == 9, "in term %d", term)
 	}
@@ -33,10 +34,10 @@ func TestMendingGivesUpAFileThatIsReplaced(t *testing.T) {
 			enterMending(m)
 			m.settle()
 			w := &m.g.mending.work.search
-			w.donor, w.offeredIn, w.file = 2, 6, &SnapshotInfo{Index: 9, Term: 5, Members: m.g.members}
+			w.donor, w.offeredIn, w.file = 2, 6, &base.SnapshotInfo{Index: 9, Term: 5, Members: m.g.members}
 			m.g.snapshots.received = w.file
 			if replaced {
-				m.g.snapshots.received = &SnapshotInfo{Index: 12, Term: 5, Members: m.g.members}
+				m.g.snapshots.received = &base.SnapshotInfo{Index: 12, Term: 5, Members: m.g.members}
 			}
 			m.event(func(*Engine) { m.g.mending.seek(&m.g.node, &m.g.snapshots) })
 			m.step()

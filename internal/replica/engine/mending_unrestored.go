@@ -4,13 +4,14 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/base"
 )
 
 // A good snapshot that the machine has not restored may be the last intact copy of the state. So a damaged member keeps
 // it until a newer one is complete. To restore it later, the runner also applies the entries that it has discarded since.
 
 // NotRestored is called when the runner has discarded a Task.Restore, because it had found damage before.
-func (e *Engine) NotRestored(g *Group, info *SnapshotInfo) {
+func (e *Engine) NotRestored(g *Group, info *base.SnapshotInfo) {
 	if w := g.mending.work; !g.in(modeEnded) && w != nil {
 		w.unrestored, w.rejected = info, false
 	}
@@ -22,7 +23,7 @@ func (w *mendWork) countsOnUnrestored(n *node, s *snapshots) bool {
 	if w.unrestored == nil || w.unrestored.Index > n.applying.index {
 		return false
 	}
-	superseded := slices.ContainsFunc(s.restoring, func(info *SnapshotInfo) bool { return info.Index > w.unrestored.Index })
+	superseded := slices.ContainsFunc(s.restoring, func(info *base.SnapshotInfo) bool { return info.Index > w.unrestored.Index })
 	transferFailed := slices.ContainsFunc(n.others(), func(id uint64) bool { return w.answers[id] == undelivered })
 	return !superseded && (!w.rejected || transferFailed || !w.mayFindDonor(n))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -91,7 +92,7 @@ func enterRestoring(m *engineMember) {
 }
 
 func enterHalted(m *engineMember) { m.event(func(e *Engine) { e.Remove(m.g, raft.ErrDataLoss) }) }
-func enterEnded(m *engineMember)  { m.event(func(e *Engine) { e.Remove(m.g, ErrClosed) }) }
+func enterEnded(m *engineMember)  { m.event(func(e *Engine) { e.Remove(m.g, base.ErrClosed) }) }
 
 // deliver runs a step with a frame from member 2.
 func (m *engineMember) deliver(f wire.Frame) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/health"
 )
 
@@ -67,7 +68,7 @@ func (g *Group) ObstacleOf(id uint64, mayBeDown bool) error {
 	case signs.Has(health.Obstructed) && !down:
 		return obstructed("replica: the log of member %d cannot grow: see the cause in its status", id)
 	case signs.Has(health.Full) && !down:
-		return fmt.Errorf("%w on member %d: make room on that member's disk", ErrFull, id)
+		return fmt.Errorf("%w on member %d: make room on that member's disk", base.ErrFull, id)
 	case v.Member(id).Host.Receives && !(signs &^ health.NotStoring).Unfit():
 		return nil
 	}

@@ -3,7 +3,8 @@ package engine
 import (
 	"slices"
 
-	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/base"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/internal/sys/reuse"
 	"github.com/raft/raft/raftlog"
@@ -106,8 +107,8 @@ type Task struct {
 	// Calls[i] is the call that waits for entries[i], or nil. calls is empty or as long as entries.
 	Calls    []*Call
 	Reads    []*Call
-	Save     *SnapshotInfo
-	Restore  *SnapshotInfo
+	Save     *base.SnapshotInfo
+	Restore  *base.SnapshotInfo
 	Digest   *Digest
 	Assemble *Assembly
 	// Reserve, unless it is nil, is the number of bytes to reserve on the disk for a restore. It is a task of its own.
@@ -157,19 +158,19 @@ type (
 		Group   *Group
 		Cluster wire.ClusterID
 		From    uint64
-		Info    *SnapshotInfo
+		Info    *base.SnapshotInfo
 		// Discard is a received file to delete first, or nil.
-		Discard *SnapshotInfo
+		Discard *base.SnapshotInfo
 	}
 	// Unpin: release the state of a pinned snapshot.
 	Unpin struct {
 		Group *Group
-		Info  *SnapshotInfo
+		Info  *base.SnapshotInfo
 	}
 	// DropSnapshots: delete the old snapshot files of the group, except those in keep.
 	DropSnapshots struct {
 		Group *Group
-		Keep  []*SnapshotInfo
+		Keep  []*base.SnapshotInfo
 	}
 	// GroupHeld: the host holds a group now, so call Engine.Bootstrap on all its engines.
 	GroupHeld struct{}
@@ -199,7 +200,7 @@ type View struct {
 	Lead uint64
 	// Leads is zero unless this member leads.
 	Leads   Leadership
-	Members *belonging.Membership
+	Members *membership.Membership
 }
 
 // Leadership is a period in which this member leads, and the state is not replaced by a backup.

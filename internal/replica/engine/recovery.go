@@ -2,13 +2,14 @@ package engine
 
 import (
 	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftpb"
 )
 
 // ExpelOthers returns the changes after which the member with this id is the only one.
-func ExpelOthers(id uint64, members *belonging.Membership) (changes []*raftpb.ConfChangeV2, err error) {
+func ExpelOthers(id uint64, members *membership.Membership) (changes []*raftpb.ConfChangeV2, err error) {
 	add := func(change *raftpb.ConfChangeV2) {
 		if err == nil {
 			members, err = members.Try(change, 0) // no member returns, so the index does not matter
@@ -43,14 +44,14 @@ func ExpelOthers(id uint64, members *belonging.Membership) (changes []*raftpb.Co
 // AddRecovered adds the record of a recovered cluster to a batch. The new id shuts out all former
 // members, even those that this log does not name. Members without an id compare the founders instead, so
 // the record also names a founder that no other cluster has. `last` is the last entry of the recovery.
-func AddRecovered(b *raftlog.Batch, log *raftlog.Group, self, last uint64, members *belonging.Membership, expelled []uint64, random func() uint64) error {
+func AddRecovered(b *raftlog.Batch, log *raftlog.Group, self, last uint64, members *membership.Membership, expelled []uint64, random func() uint64) error {
 	former, err := ReadRecord(log)
 	if err != nil {
 		return err
 	}
 	id := wire.ClusterID(max(1, random()))
 	r := &belonging.Record{
-		Lineage: belonging.Lineage{
+		Lineage: membership.Lineage{
 			Founders: map[uint64]string{self: members.Addresses[self], uint64(id): ""},
 			Cluster:  id,
 			Key:      belonging.NewKey(random()),

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -17,7 +17,7 @@ func TestRecoveryLeavesOneVoter(t *testing.T) {
 		"in a joint configuration": {Voters: []uint64{1, 2}, VotersOutgoing: []uint64{1, 2, 3}, AutoLeave: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			members := &belonging.Membership{Conf: conf, Addresses: listOf(1, 2, 3)}
+			members := &membership.Membership{Conf: conf, Addresses: listOf(1, 2, 3)}
 			changes, err := ExpelOthers(1, members)
 			require.NoError(t, err)
 			for i, change := range changes {

@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/comparison"
 )
 
@@ -14,15 +15,15 @@ const repairAdvice = "see https://github.com/raft/raft/blob/main/docs/o
 
 var (
 	errOverruled = fmt.Errorf("%w: this member has diverged from the majority, so it refuses reads and commands: "+
-		"use another member, and %s", ErrDiverged, repairAdvice)
+		"use another member, and %s", base.ErrDiverged, repairAdvice)
 	errTied = fmt.Errorf("%w: this member may have diverged, and no majority agrees on one state, so it refuses reads and "+
-		"commands: %s", ErrDiverged, repairAdvice)
-	errNotReplaced = fmt.Errorf("%w: this member had diverged, and has not reached its repaired state yet: try again", ErrDiverged)
+		"commands: %s", base.ErrDiverged, repairAdvice)
+	errNotReplaced = fmt.Errorf("%w: this member had diverged, and has not reached its repaired state yet: try again", base.ErrDiverged)
 )
 
 // ErrDivergedBackup refuses a marked backup.
 var ErrDivergedBackup = fmt.Errorf("%w: this backup is from a member that may have diverged: if you have checked that its state is "+
-	"the right one, restore it with raftctl restore --diverged, or with a context of replica.AllowDiverged", ErrDiverged)
+	"the right one, restore it with raftctl restore --diverged, or with a context of replica.AllowDiverged", base.ErrDiverged)
 
 // AllowDivergedKey marks a context of replica.AllowDiverged.
 type AllowDivergedKey struct{}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/membership"
 )
 
 // With Peers, a member that starts with an empty directory replaces its predecessor unasked. The cause may be a
@@ -22,7 +22,7 @@ const (
 type replacements map[string]uint64
 
 // noteReplacements is called before the members change to `next`, at an index.
-func (g *Group) noteReplacements(next *belonging.Membership, index uint64) {
+func (g *Group) noteReplacements(next *membership.Membership, index uint64) {
 	isHistory := index <= g.applying.replayed.last || g.members.Addresses[g.engine.self] == ""
 	if !g.belonging.HasPeers() || isHistory {
 		return

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -61,7 +61,7 @@ func TestLeaderDoesNotRestDuringAHandover(t *testing.T) {
 
 // The message that commits an entry may also ask the member to rest. A removed member needs ticks in order to end.
 func TestRemovedMemberDoesNotRest(t *testing.T) {
-	removal, err := proto.Marshal(belonging.Change(raftpb.ConfChangeRemoveNode, 1, belonging.ChangeDetails{}))
+	removal, err := proto.Marshal(membership.Change(raftpb.ConfChangeRemoveNode, 1, membership.ChangeDetails{}))
 	require.NoError(t, err)
 	for name, tt := range map[string]struct {
 		entry *raftpb.Entry

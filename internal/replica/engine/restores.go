@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/restore"
 	"github.com/raft/raft/internal/replica/wire"
@@ -26,7 +27,7 @@ func (r *restores) busy() bool { return r.work != nil }
 type restoreWork struct {
 	sender    restore.Sender[*Call]
 	hold      restore.Hold
-	assembler restore.Assembler[SnapshotInfo]
+	assembler restore.Assembler[base.SnapshotInfo]
 	reserved  int64 // what the host was last told in Task.Reserve
 	// broken: the task that is being made breaks a restore.
 	broken bool
@@ -37,7 +38,7 @@ type restoreWork struct {
 type Assembly struct {
 	Log   *raftlog.Group
 	First uint64
-	Info  *SnapshotInfo
+	Info  *base.SnapshotInfo
 }
 
 // begin is called before a machine of a restore is given work.
@@ -80,10 +81,10 @@ func (r *restores) needsAssembly(e *raftpb.Entry) bool {
 // beginAssembly is called with the last piece of a restore.
 func (r *restores) beginAssembly(n *node, e *raftpb.Entry, logSize int64) {
 	n.logger.Info("restoring a backup", "index", e.Index, "bytes", r.work.assembler.Bytes())
-	r.assemble(n, &SnapshotInfo{Index: e.Index, Term: e.Term, Members: n.members, at: logSize + int64(len(e.Data))})
+	r.assemble(n, &base.SnapshotInfo{Index: e.Index, Term: e.Term, Members: n.members, LogBytes: logSize + int64(len(e.Data))})
 }
 
-func (r *restores) assemble(n *node, file *SnapshotInfo) {
+func (r *restores) assemble(n *node, file *base.SnapshotInfo) {
 	a := &r.work.assembler
 	a.Write(file)
 	r.adjustReserve(n)
@@ -102,7 +103,7 @@ func (r *restores) adjustReserve(n *node) {
 
 // Assembled handles the end of an Assembly. After a failure, this member applies nothing until another
 // attempt has succeeded, or until it gets a later snapshot.
-func (e *Engine) Assembled(g *Group, wanted, file *SnapshotInfo, err error) {
+func (e *Engine) Assembled(g *Group, wanted, file *base.SnapshotInfo, err error) {
 	w := g.restores.work
 	if g.in(modeEnded) || w == nil || w.assembler.File() != wanted {
 		return
@@ -129,7 +130,7 @@ func (g *Group) followRestore(e *raftpb.Entry, t *Task) *Call {
 		if wire.IsPiece(e) && w.sender.GaveUp(w.assembler.ID(), g.engine.now) { // the leader has cancelled it for that
 			why = errNoProgress
 		}
-		w.endPieces(w.assembler.ID(), func(wire.Piece) error { return NoEffect(why) })
+		w.endPieces(w.assembler.ID(), func(wire.Piece) error { return base.NoEffect(why) })
 		w.assembler.End()
 		w.broken = true
 		g.restores.adjustReserve(&g.node)
@@ -139,7 +140,7 @@ func (g *Group) followRestore(e *raftpb.Entry, t *Task) *Call {
 	}
 	g.log.ReleaseMemory() // pieces would fill its cache
 	p := wire.ReadPiece(e.Data)
-	counts := w.assembler.Add(p, SnapshotInfo{Index: e.Index - 1, Term: g.applying.term, Members: g.members, at: g.retention.total})
+	counts := w.assembler.Add(p, base.SnapshotInfo{Index: e.Index - 1, Term: g.applying.term, Members: g.members, LogBytes: g.retention.total})
 	if !counts {
 		return nil
 	}
@@ -151,7 +152,7 @@ func (g *Group) followRestore(e *raftpb.Entry, t *Task) *Call {
 		t.Restore = w.assembler.File()
 		w.assembler.End()
 		g.restores.last = p.ID
-		g.calls.refuseSome(ErrDeposed, isBound)
+		g.calls.refuseSome(base.ErrDeposed, isBound)
 		g.viewChanged()
 		g.keepRestored(t.Restore)
 	}
@@ -185,9 +186,9 @@ func (r *restores) drop(n *node) {
 	w := r.work
 	w.endPieces(w.assembler.ID(), func(p wire.Piece) error {
 		if p.Last {
-			return UnknownOutcome(errSnapshot)
+			return base.UnknownOutcome(errSnapshot)
 		}
-		return NoEffect(ErrInterrupted)
+		return base.NoEffect(ErrInterrupted)
 	})
 	w.assembler.End()
 	r.adjustReserve(n)

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/restore"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/progress"
@@ -95,7 +96,7 @@ func (r *restores) stepSender(n *node, anyFull bool) {
 		case a.Kind == restore.KeepAlive:
 			n.sendNumbers(v.Leader, wire.FrameRestoring, wire.Numbers{a.ID})
 		case a.Kind == restore.GiveUp:
-			a.Call.Finish(NoEffect(ErrInterrupted))
+			a.Call.Finish(base.NoEffect(ErrInterrupted))
 		}
 	}
 }

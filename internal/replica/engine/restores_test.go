@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/restore"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
@@ -14,11 +15,11 @@ import (
 
 // A received snapshot may include a restore, but only one whose last piece was sent.
 func TestSnapshotEndsTheCallsOfARestore(t *testing.T) {
-	for last, want := range map[bool]error{false: ErrNoEffect, true: ErrUnknownOutcome} {
+	for last, want := range map[bool]error{false: base.ErrNoEffect, true: base.ErrUnknownOutcome} {
 		p := wire.Piece{ID: 7, Number: 2, Last: last}
 		c := NewPiece(p)
 		g := &Group{restores: restores{work: &restoreWork{}}}
-		g.restores.work.assembler.Add(wire.Piece{ID: 7}, SnapshotInfo{})
+		g.restores.work.assembler.Add(wire.Piece{ID: 7}, base.SnapshotInfo{})
 		g.restores.work.sender.Add(c, p, restore.View{})
 		g.restores.drop(&g.node)
 		assert.ErrorIs(t, c.Err, want)

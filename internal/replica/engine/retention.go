@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/progress"
 )
 
@@ -63,19 +64,19 @@ type cut struct {
 func (r *retention) grow(bytes int) { r.total += int64(bytes) }
 
 // saved is called when a snapshot of this member is durable.
-func (r *retention) saved(info *SnapshotInfo) {
+func (r *retention) saved(info *base.SnapshotInfo) {
 	if !info.Stateless {
 		r.state = info.Size
 	} else if info.State > 0 {
 		r.state = info.State
 	}
 	if info.Index > r.begin.index {
-		r.cuts = append(r.cuts, cut{index: info.Index, at: info.at})
+		r.cuts = append(r.cuts, cut{index: info.Index, at: info.LogBytes})
 	}
 }
 
 // replaced is called when a received snapshot replaces the log.
-func (r *retention) replaced(info *SnapshotInfo) {
+func (r *retention) replaced(info *base.SnapshotInfo) {
 	*r = retention{begin: cut{index: info.Index, at: r.total}, total: r.total, state: info.Size}
 }
 

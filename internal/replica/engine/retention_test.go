@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftpb"
@@ -189,14 +190,14 @@ func TestLogIsCutOnlyAtSnapshots(t *testing.T) {
 	var r retention
 	for index := uint64(10); index <= 30; index += 10 {
 		r.grow(100)
-		r.saved(&SnapshotInfo{Index: index, Size: int64(index), Stateless: index == 30, at: r.total})
+		r.saved(&base.SnapshotInfo{Index: index, Size: int64(index), Stateless: index == 30, LogBytes: r.total})
 	}
 	assert.EqualValues(t, 20, r.state, "a snapshot without state says nothing about the size of the state")
 	for index, want := range map[uint64]cut{9: {}, 10: {10, 100}, 19: {10, 100}, 20: {20, 200}, 99: {30, 300}} {
 		assert.Equal(t, want, r.before(index), "index %d", index)
 	}
-	r.replaced(&SnapshotInfo{Index: 50, Size: 7})
-	r.saved(&SnapshotInfo{Index: 40, Stateless: true, at: 300}) // was begun before the other one arrived
+	r.replaced(&base.SnapshotInfo{Index: 50, Size: 7})
+	r.saved(&base.SnapshotInfo{Index: 40, Stateless: true, LogBytes: 300}) // was begun before the other one arrived
 	assert.Equal(t, retention{begin: cut{50, 300}, total: 300, state: 7}, r)
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/sys/oserr"
 	"github.com/raft/raft/raftpb"
 )
@@ -50,7 +51,7 @@ func IsObstruction(why error) bool {
 
 // obstructed returns an error that matches ErrFull, but does not call a disk full.
 func obstructed(format string, args ...any) error {
-	return &oserr.Obstruction{Text: fmt.Sprintf(format, args...), Matches: []error{ErrFull}}
+	return &oserr.Obstruction{Text: fmt.Sprintf(format, args...), Matches: []error{base.ErrFull}}
 }
 
 // explainFull returns the warning of a member whose log cannot grow.
@@ -97,7 +98,7 @@ func (g *Group) fullDisks() error {
 	if slices.ContainsFunc(ids, func(id uint64) bool { return g.engine.hostOf(id).Obstructed }) {
 		return obstructed("replica: the logs of members %v cannot grow: see the cause in the status of each", ids)
 	}
-	return fmt.Errorf("%w on members %v, or they have run out of file descriptors", ErrFull, ids)
+	return fmt.Errorf("%w on members %v, or they have run out of file descriptors", base.ErrFull, ids)
 }
 
 // anyFull reports whether the disk of a member is full.

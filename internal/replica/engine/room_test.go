@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftpb"
@@ -42,7 +43,7 @@ func TestDiskFullOnFollowerMakesLeaderRefuse(t *testing.T) {
 	c := newCall()
 	m.in.Calls = append(m.in.Calls, GroupCall{Group: m.g, Call: c})
 	m.settle()
-	assert.ErrorIs(t, c.Err, ErrNoEffect)
-	assert.ErrorIs(t, c.Err, ErrFull)
+	assert.ErrorIs(t, c.Err, base.ErrNoEffect)
+	assert.ErrorIs(t, c.Err, base.ErrFull)
 	assert.ErrorContains(t, c.Err, "members [2]")
 }

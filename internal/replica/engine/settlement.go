@@ -5,7 +5,8 @@ import (
 	"fmt"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/base"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -15,7 +16,7 @@ import (
 // appends it only after it has applied the earlier ones, so each follower stores their commit index with it.
 // Unlike a command, it passes full disks and admission, with leaders of all versions.
 func NewSettlement(self uint64) *Call {
-	return NewChange(belonging.Change(raftpb.ConfChangeUpdateNode, self, belonging.ChangeDetails{Force: true}))
+	return NewChange(membership.Change(raftpb.ConfChangeUpdateNode, self, membership.ChangeDetails{Force: true}))
 }
 
 // areSettled returns Status.AppliedSettled. A leader of an earlier term may lack the last change.
@@ -32,10 +33,10 @@ func MustSettleAgain(err error) bool {
 
 // Unsettled returns the error of a change whose settlement has failed. It never matches ErrNoEffect.
 func Unsettled(err error) error {
-	if failed, is := errors.AsType[*outcomeError](err); is {
-		err = failed.cause
+	if failed, is := errors.AsType[*base.OutcomeError](err); is {
+		err = failed.Cause
 	}
-	return UnknownOutcome(fmt.Errorf("the membership change is committed, but a majority may not know that yet, "+
+	return base.UnknownOutcome(fmt.Errorf("the membership change is committed, but a majority may not know that yet, "+
 		"so do not stop any member: %w", err))
 }
 

@@ -8,26 +8,10 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/core/corehooks"
-	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/wire"
 )
-
-// SnapshotInfo describes a snapshot: the state after the entry at Index. It is never changed.
-type SnapshotInfo struct {
-	Index, Term uint64
-	Members     *belonging.Membership
-	// Size is the size of the file in bytes.
-	Size int64
-	// Stateless: the file holds only the members, because the state machine has the state on disk.
-	Stateless bool
-	// Pinned: the file is stateless, but the machine holds the state for a transfer. Size is that of the transfer.
-	Pinned bool
-	// State is about the size of the state of a replica.Pinner, or 0.
-	State int64
-	// at is retention.total at Index, if this member has taken the snapshot since its start.
-	at int64
-}
 
 // keptSnapshots is the number of snapshot files that a group keeps. The log reaches back to the
 // oldest of them. So if the newest file is damaged, the older one and the log give the same state.
@@ -35,7 +19,7 @@ const keptSnapshots = 2
 
 // snapshots describes a group's snapshots: its files, and those being written, received or sent.
 type snapshots struct {
-	kept []*SnapshotInfo // the durable files, the oldest first
+	kept []*base.SnapshotInfo // the durable files, the oldest first
 	// refused are the indexes of files that a receiver could not get intact. Such a file is not
 	// offered again. But it is deleted only when there are newer ones: the receiver may be wrong, and
 	// this member may need the file for a restart.
@@ -43,7 +27,7 @@ type snapshots struct {
 	interval int64 // Config.SnapshotBytes
 	logged   int64 // the bytes of log since the last snapshot
 	// restoring are the files that the state machine must still read, the oldest first.
-	restoring []*SnapshotInfo
+	restoring []*base.SnapshotInfo
 	// savesForOther is the index of the snapshot that is being written, if a lagging member wants it.
 	savesForOther uint64
 	saving        bool // a snapshot is being written
@@ -65,9 +49,9 @@ type snapshots struct {
 	// It may exceed Group.applying.index: after a restart, that at first rises only to the
 	// stored commit index, and the machine may have applied more than that.
 	stateAt   uint64
-	fetching  *SnapshotInfo // the snapshot whose file is being received, or nil
-	announced *wire.Frame   // the MsgSnap that offered the snapshot being received
-	received  *SnapshotInfo // the last file that arrived; it may not be installed yet
+	fetching  *base.SnapshotInfo // the snapshot whose file is being received, or nil
+	announced *wire.Frame        // the MsgSnap that offered the snapshot being received
+	received  *base.SnapshotInfo // the last file that arrived; it may not be installed yet
 	// sending are the followers to which a snapshot was offered.
 	sending []sending
 	// asked are the calls that wait for a snapshot at their index Call.after, or a later one; or nil.
@@ -78,7 +62,7 @@ func (s *snapshots) busy() bool {
 	return s.fetching != nil || s.asked != nil || len(s.sending) > 0 || s.hasWhole() || s.missing
 }
 
-func (s *snapshots) newest() *SnapshotInfo {
+func (s *snapshots) newest() *base.SnapshotInfo {
 	if len(s.kept) == 0 {
 		return nil
 	}
@@ -93,7 +77,7 @@ func (s *snapshots) logGrew(bytes int) {
 }
 
 // newestWhole returns the newest snapshot that holds the state and can be offered, or nil.
-func (s *snapshots) newestWhole() *SnapshotInfo {
+func (s *snapshots) newestWhole() *base.SnapshotInfo {
 	for _, info := range slices.Backward(s.kept) {
 		if !info.Stateless && !slices.Contains(s.refused, info.Index) && !s.isShedding(info) {
 			return info
@@ -104,7 +88,7 @@ func (s *snapshots) newestWhole() *SnapshotInfo {
 
 // If a snapshot is due, saveSnapshot begins one and returns its description. The snapshot holds the
 // state after all entries that were given to the state machine.
-func (g *Group) saveSnapshot() *SnapshotInfo {
+func (g *Group) saveSnapshot() *base.SnapshotInfo {
 	s := &g.snapshots
 	// Wait until the log has grown by at least the size of the last snapshot. This limits snapshots
 	// to half of all bytes written, and so to about half of the time spent on writing.
@@ -126,15 +110,15 @@ func (g *Group) saveSnapshot() *SnapshotInfo {
 
 // present describes the state after all entries that were given to the state machine. While a restore passes
 // through the log, that is the state before its first piece.
-func (g *Group) present() *SnapshotInfo {
+func (g *Group) present() *base.SnapshotInfo {
 	if g.restores.running() {
 		return new(g.restores.work.assembler.Before())
 	}
-	return &SnapshotInfo{Index: g.applying.index, Term: g.applying.term, Members: g.members, at: g.retention.total}
+	return &base.SnapshotInfo{Index: g.applying.index, Term: g.applying.term, Members: g.members, LogBytes: g.retention.total}
 }
 
 // beginSnapshot begins a snapshot of the current state and returns its description, or nil if it must wait.
-func (g *Group) beginSnapshot() *SnapshotInfo {
+func (g *Group) beginSnapshot() *base.SnapshotInfo {
 	s := &g.snapshots
 	if s.unsynced && g.present().Index < s.stateAt {
 		return nil // see saveWanted
@@ -181,7 +165,7 @@ func (s *snapshots) commitState(n *node) {
 }
 
 // addSaveTask lets the runner write a snapshot, if one has begun.
-func (n *node) addSaveTask(info *SnapshotInfo) {
+func (n *node) addSaveTask(info *base.SnapshotInfo) {
 	if info != nil {
 		n.engine.out.Tasks = append(n.engine.out.Tasks, Task{Group: n.group, Save: info})
 	}
@@ -202,7 +186,7 @@ func (g *Group) saveAsked() {
 	if s.asked == nil {
 		return
 	}
-	s.answer(cmp.Or(s.newest(), &SnapshotInfo{}).Index, nil)
+	s.answer(cmp.Or(s.newest(), &base.SnapshotInfo{}).Index, nil)
 	if s.asked != nil {
 		g.addSaveTask(g.beginSnapshot())
 	}
@@ -244,7 +228,7 @@ func (s *snapshots) removeCalls(finish func(*Call) bool) {
 }
 
 // keepRestored makes the file of a restore the newest snapshot.
-func (g *Group) keepRestored(info *SnapshotInfo) {
+func (g *Group) keepRestored(info *base.SnapshotInfo) {
 	s := &g.snapshots
 	s.logged = 0
 	s.stateAt = 0
@@ -258,7 +242,7 @@ func (g *Group) keepRestored(info *SnapshotInfo) {
 
 // Saved handles the end of an attempt to save a snapshot. After a success, it removes the part of
 // the log that is no longer needed. After a failure, the log stays.
-func (e *Engine) Saved(g *Group, info *SnapshotInfo, err error) {
+func (e *Engine) Saved(g *Group, info *base.SnapshotInfo, err error) {
 	if g.in(modeEnded) {
 		return
 	}
@@ -267,7 +251,7 @@ func (e *Engine) Saved(g *Group, info *SnapshotInfo, err error) {
 	if shed := g.snapshots.endShedding(&g.node, info, err); shed {
 		return
 	}
-	if errors.Is(err, ErrReplaced) {
+	if errors.Is(err, base.ErrReplaced) {
 		return // the file of the new state takes the place of this snapshot
 	}
 	if err == nil && !info.Stateless && g.snapshots.failedSaves > 0 {
@@ -329,7 +313,7 @@ func (g *Group) compactUpTo(oldest uint64) {
 	if g.in(modeEnded) {
 		return
 	}
-	s.kept = slices.DeleteFunc(slices.Clone(s.kept), func(info *SnapshotInfo) bool {
+	s.kept = slices.DeleteFunc(slices.Clone(s.kept), func(info *base.SnapshotInfo) bool {
 		return info.Index < oldest && !g.retention.needsSnapshot(info.Index) &&
 			!slices.ContainsFunc(s.sending, func(f sending) bool { return f.index == info.Index })
 	})

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -29,7 +30,7 @@ const (
 
 type frugal struct {
 	// shedding is the snapshot whose file is being made stateless, or nil. After a failure, that waits until retryAt.
-	shedding *SnapshotInfo
+	shedding *base.SnapshotInfo
 	retryAt  uint64
 	// wantedAt is the last tick at which a pinned state was being made or offered, and readAt that at which it was made or read.
 	wantedAt, readAt uint64
@@ -54,7 +55,7 @@ func (e *Engine) hasLess(bytes int64) bool {
 }
 
 func (s *snapshots) frugalInterval(e *Engine, interval int64) int64 {
-	state := cmp.Or(s.newest(), &SnapshotInfo{}).State // the first snapshot after a start tells
+	state := cmp.Or(s.newest(), &base.SnapshotInfo{}).State // the first snapshot after a start tells
 	switch {
 	case e.hasLess(littleRoom):
 		interval = min(interval, frugalBytes)
@@ -77,11 +78,11 @@ func (g *Group) makeRoomForFetch() {
 
 // hasWhole reports whether there is a state to shed, now or later.
 func (s *snapshots) hasWhole() bool {
-	return s.frugal != nil && !s.unsynced && slices.ContainsFunc(s.kept, func(info *SnapshotInfo) bool { return !info.Stateless })
+	return s.frugal != nil && !s.unsynced && slices.ContainsFunc(s.kept, func(info *base.SnapshotInfo) bool { return !info.Stateless })
 }
 
 // isShedding reports whether a file may lose its state at any moment.
-func (s *snapshots) isShedding(info *SnapshotInfo) bool {
+func (s *snapshots) isShedding(info *base.SnapshotInfo) bool {
 	return s.frugal != nil && (s.frugal.shedding == info || slices.Contains(s.restoring, info))
 }
 
@@ -108,13 +109,13 @@ func (g *Group) shed() {
 
 func (s *snapshots) unpin(n *node, i int) {
 	info := s.kept[i]
-	s.kept[i] = &SnapshotInfo{Index: info.Index, Term: info.Term, Members: info.Members, Stateless: true, State: info.State, at: info.at}
+	s.kept[i] = &base.SnapshotInfo{Index: info.Index, Term: info.Term, Members: info.Members, Stateless: true, State: info.State, LogBytes: info.LogBytes}
 	n.engine.out.Effects = append(n.engine.out.Effects, Unpin{Group: n.group, Info: info})
 	s.abortTransfersOf(n, info.Index)
 }
 
 // Shed is called when the runner has made the file of a restored snapshot stateless.
-func (e *Engine) Shed(g *Group, whole, stateless *SnapshotInfo) {
+func (e *Engine) Shed(g *Group, whole, stateless *base.SnapshotInfo) {
 	s := &g.snapshots
 	if i := slices.Index(s.kept, whole); !g.in(modeEnded) && i >= 0 {
 		s.kept[i] = stateless
@@ -134,10 +135,10 @@ func (s *snapshots) abortTransfersOf(n *node, index uint64) {
 // wasShed reports whether this member has given up the state of a snapshot by itself.
 func (s *snapshots) wasShed(index uint64) bool {
 	return s.frugal != nil &&
-		!slices.ContainsFunc(s.kept, func(info *SnapshotInfo) bool { return info.Index == index && !info.Stateless })
+		!slices.ContainsFunc(s.kept, func(info *base.SnapshotInfo) bool { return info.Index == index && !info.Stateless })
 }
 
-func (g *Group) beginShedding(info *SnapshotInfo) {
+func (g *Group) beginShedding(info *base.SnapshotInfo) {
 	if claimed := g.snapshots.claimTurn(&g.node, g.health.MachineLags(g.engine.now)); claimed {
 		g.snapshots.frugal.shedding = info
 		stateless := *info
@@ -147,7 +148,7 @@ func (g *Group) beginShedding(info *SnapshotInfo) {
 }
 
 // endShedding is called with each result of a Task.Save. It reports whether that task came from beginShedding.
-func (s *snapshots) endShedding(n *node, saved *SnapshotInfo, err error) (shed bool) {
+func (s *snapshots) endShedding(n *node, saved *base.SnapshotInfo, err error) (shed bool) {
 	f, now := s.frugal, n.engine.now
 	if f == nil {
 		return false
@@ -171,7 +172,7 @@ func (s *snapshots) endShedding(n *node, saved *SnapshotInfo, err error) (shed b
 }
 
 // takeUninstalled returns FetchSnapshot.Discard. The file of a damaged member may be the last intact copy.
-func (s *snapshots) takeUninstalled(n *node) *SnapshotInfo {
+func (s *snapshots) takeUninstalled(n *node) *base.SnapshotInfo {
 	info := s.received
 	if s.frugal == nil || info == nil || n.mending.discards() || info.Index <= n.rn.BasicStatus().Commit {
 		return nil

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -18,10 +19,10 @@ func (m *engineMember) bePinner(free int64) {
 // A fetch may delete a file first, but never one that the member could still need.
 func TestFrugalFetchDiscardsOnlyAUselessFile(t *testing.T) {
 	const plenty, little = 1 << 40, littleRoom
-	received := func(s *snapshots, file *SnapshotInfo) { s.received = file }
-	kept := func(s *snapshots, file *SnapshotInfo) { s.kept = []*SnapshotInfo{file} }
+	received := func(s *snapshots, file *base.SnapshotInfo) { s.received = file }
+	kept := func(s *snapshots, file *base.SnapshotInfo) { s.kept = []*base.SnapshotInfo{file} }
 	for name, tt := range map[string]struct {
-		store            func(*snapshots, *SnapshotInfo)
+		store            func(*snapshots, *base.SnapshotInfo)
 		index            uint64
 		free             int64
 		corrupt          bool
@@ -40,7 +41,7 @@ func TestFrugalFetchDiscardsOnlyAUselessFile(t *testing.T) {
 				m.settle()
 			}
 			m.bePinner(tt.free)
-			file := &SnapshotInfo{Index: tt.index, Term: 5, Members: m.g.members, Size: 200}
+			file := &base.SnapshotInfo{Index: tt.index, Term: 5, Members: m.g.members, Size: 200}
 			tt.store(&m.g.snapshots, file)
 			require.Equal(t, tt.fetches, m.announce(5, 100) != nil)
 			deleted := false
@@ -68,7 +69,7 @@ func TestFrugalLeaderUnpinsAStateThatIsNotRead(t *testing.T) {
 			pinned := m.g.snapshots.newest()
 			require.Equal(t, index, pinned.Index)
 			pinned.Pinned = true
-			m.g.snapshots.kept = []*SnapshotInfo{pinned}
+			m.g.snapshots.kept = []*base.SnapshotInfo{pinned}
 			m.g.snapshots.frugal.readAt = m.engine.now
 			m.event(func(*Engine) { m.g.shed() })
 			m.settle()

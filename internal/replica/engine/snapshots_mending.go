@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/wire"
 )
@@ -48,7 +49,7 @@ func (g *Group) prospectFor(least uint64) prospect {
 }
 
 // wholeFrom returns a snapshot that can be offered and includes an index, or nil.
-func (s *snapshots) wholeFrom(least uint64) *SnapshotInfo {
+func (s *snapshots) wholeFrom(least uint64) *base.SnapshotInfo {
 	if info := s.newestWhole(); info != nil && info.Index >= least {
 		return info
 	}
@@ -73,7 +74,7 @@ func (s *snapshots) offerStates(n *node) (offers uint64) {
 }
 
 // keepGood makes the snapshot that mends this member the only one to keep. Its own may hold the damage.
-func (s *snapshots) keepGood(n *node, info *SnapshotInfo) {
+func (s *snapshots) keepGood(n *node, info *base.SnapshotInfo) {
 	s.restoring = nil
 	s.refused = nil
 	s.wanted = false

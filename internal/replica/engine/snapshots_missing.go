@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
@@ -44,7 +45,7 @@ func (g *Group) storesWhileMissing(m *raftpb.Message) bool {
 }
 
 // SnapshotMissing is called if the file of a snapshot was not found. The member may have deleted that itself.
-func (e *Engine) SnapshotMissing(g *Group, info *SnapshotInfo) {
+func (e *Engine) SnapshotMissing(g *Group, info *base.SnapshotInfo) {
 	s := &g.snapshots
 	if newest := s.newest(); g.in(modeEnded|modeMending) || s.missing || newest == nil || newest.Index != info.Index {
 		return

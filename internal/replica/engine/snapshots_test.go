@@ -7,14 +7,15 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/raftlog"
 )
 
 // If a receiver reports the newest snapshot as damaged, the leader must offer the older one. The
 // leader must not delete either file, because the receiver may be wrong.
 func TestSnapshotRefusedByReceiverIsKept(t *testing.T) {
-	first, second := &SnapshotInfo{Index: 10}, &SnapshotInfo{Index: 20}
-	s := snapshots{kept: []*SnapshotInfo{first, second}, refused: []uint64{20}}
+	first, second := &base.SnapshotInfo{Index: 10}, &base.SnapshotInfo{Index: 20}
+	s := snapshots{kept: []*base.SnapshotInfo{first, second}, refused: []uint64{20}}
 	assert.Same(t, first, s.newestWhole())
 	assert.Same(t, second, s.newest())
 }
@@ -197,16 +198,16 @@ func TestFailedSnapshotKeepsTheGroupAwake(t *testing.T) {
 
 func TestSnapshotThatIsSavedLate(t *testing.T) {
 	for name, tt := range map[string]struct {
-		newest, want SnapshotInfo
+		newest, want base.SnapshotInfo
 	}{
-		"a newer one was received":       {SnapshotInfo{Index: 9}, SnapshotInfo{Index: 9}},
-		"one without state at its index": {SnapshotInfo{Index: 3, Stateless: true}, SnapshotInfo{Index: 3}},
+		"a newer one was received":       {base.SnapshotInfo{Index: 9}, base.SnapshotInfo{Index: 9}},
+		"one without state at its index": {base.SnapshotInfo{Index: 3, Stateless: true}, base.SnapshotInfo{Index: 3}},
 	} {
 		m := newEngineMember(t)
 		m.append(3)
-		m.g.snapshots.kept, m.g.snapshots.refused = []*SnapshotInfo{&tt.newest}, []uint64{3, 9}
-		m.engine.Saved(m.g, &SnapshotInfo{Index: 3}, nil)
-		assert.Equal(t, []*SnapshotInfo{&tt.want}, m.g.snapshots.kept, name)
+		m.g.snapshots.kept, m.g.snapshots.refused = []*base.SnapshotInfo{&tt.newest}, []uint64{3, 9}
+		m.engine.Saved(m.g, &base.SnapshotInfo{Index: 3}, nil)
+		assert.Equal(t, []*base.SnapshotInfo{&tt.want}, m.g.snapshots.kept, name)
 		assert.Equal(t, []uint64{9}, m.g.snapshots.refused, name)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
@@ -56,7 +57,7 @@ func (s *snapshots) fetchFailed(n *node, receiver, index uint64, refused bool) {
 		n.logger.Error("another member could not fetch a snapshot because the file is corrupt, missing or unreadable; "+
 			"that snapshot will not be offered again", "index", index, "receiver", receiver)
 		s.refused = append(s.refused, index)
-		s.unread.tried(health.NoSnapshot, n.engine.now, ErrSnapshotDamaged)
+		s.unread.tried(health.NoSnapshot, n.engine.now, base.ErrSnapshotCorrupt)
 	}
 	s.abortTransfer(n, receiver)
 }
@@ -92,7 +93,7 @@ func (s *snapshots) fetch(n *node, f *wire.Frame) (begun bool) {
 	n.logAttempt(s.failedFetches+1, slog.LevelInfo, "receiving a snapshot", "index", meta.GetIndex(), "from", f.From)
 	kept := *f
 	s.announced = &kept
-	s.fetching = &SnapshotInfo{Index: meta.GetIndex(), Term: meta.GetTerm()}
+	s.fetching = &base.SnapshotInfo{Index: meta.GetIndex(), Term: meta.GetTerm()}
 	n.engine.out.Effects = append(n.engine.out.Effects, FetchSnapshot{
 		Group:   n.group,
 		Cluster: n.target().Cluster,
@@ -111,7 +112,7 @@ func supersedes(offer, earlier *raftpb.Message) bool {
 }
 
 // find returns the received file for the snapshot that meta describes, or nil.
-func (s *snapshots) find(meta *raftpb.SnapshotMetadata) *SnapshotInfo {
+func (s *snapshots) find(meta *raftpb.SnapshotMetadata) *base.SnapshotInfo {
 	if info := s.received; info != nil && info.Index == meta.GetIndex() && info.Term == meta.GetTerm() {
 		return info
 	}
@@ -120,7 +121,7 @@ func (s *snapshots) find(meta *raftpb.SnapshotMetadata) *SnapshotInfo {
 
 // Fetched handles the end of a transfer. If the wanted file has arrived, package raft gets the
 // message that offered the snapshot. Otherwise the sender learns that the transfer has failed.
-func (e *Engine) Fetched(g *Group, wanted, info *SnapshotInfo, err error) {
+func (e *Engine) Fetched(g *Group, wanted, info *base.SnapshotInfo, err error) {
 	if g.in(modeEnded) || g.snapshots.fetching != wanted {
 		return // the group has ended, or now fetches another snapshot
 	}
@@ -131,13 +132,13 @@ func (e *Engine) Fetched(g *Group, wanted, info *SnapshotInfo, err error) {
 		err = errMarkedSender
 	}
 	g.mending.transferEnded(err)
-	if err == nil || errors.Is(err, ErrSnapshotNotStored) {
+	if err == nil || errors.Is(err, base.ErrSnapshotNotStored) {
 		g.snapshots.failure.tried(health.NoState, e.now, err)
 	}
 	if err != nil {
 		g.snapshots.failedFetches++
 		g.logAttempt(g.snapshots.failedFetches, slog.LevelWarn, "receiving a snapshot failed", "index", wanted.Index, "from", f.From, "err", err)
-		refused := oneIf(errors.Is(err, ErrSnapshotDamaged) || errors.Is(err, wire.ErrRefused))
+		refused := oneIf(errors.Is(err, base.ErrSnapshotCorrupt) || errors.Is(err, wire.ErrRefused))
 		g.sendNumbers(f.From, wire.FrameFetchFailed, wire.Numbers{wanted.Index, refused})
 		return
 	}
@@ -151,7 +152,7 @@ func (e *Engine) Fetched(g *Group, wanted, info *SnapshotInfo, err error) {
 }
 
 // receivedSnapshot returns the received snapshot that package raft wants to install.
-func (g *Group) receivedSnapshot(meta *raftpb.SnapshotMetadata) (*SnapshotInfo, error) {
+func (g *Group) receivedSnapshot(meta *raftpb.SnapshotMetadata) (*base.SnapshotInfo, error) {
 	info := g.snapshots.find(meta)
 	if info == nil {
 		return nil, fmt.Errorf("replica: Raft asked to install the snapshot at index %d, "+
@@ -163,19 +164,19 @@ func (g *Group) receivedSnapshot(meta *raftpb.SnapshotMetadata) (*SnapshotInfo, 
 
 // keepInstalled makes a received snapshot the only one to keep. The log now begins after it, so older
 // files are useless.
-func (s *snapshots) keepInstalled(n *node, info *SnapshotInfo) {
+func (s *snapshots) keepInstalled(n *node, info *base.SnapshotInfo) {
 	s.logged = 0
 	s.received = nil
 	s.stateAt = 0
 	s.missing = false
-	s.kept = []*SnapshotInfo{info}
+	s.kept = []*base.SnapshotInfo{info}
 	s.restoring = append(s.restoring, info)
 	s.dropSnapshots(n)
 }
 
 // restored is called when the state machine has reached an index, and needs no earlier files.
 func (s *snapshots) restored(index uint64) {
-	s.restoring = slices.DeleteFunc(s.restoring, func(info *SnapshotInfo) bool { return info.Index <= index })
+	s.restoring = slices.DeleteFunc(s.restoring, func(info *base.SnapshotInfo) bool { return info.Index <= index })
 }
 
 // tick has one job for each role. A follower that is receiving a snapshot sends the

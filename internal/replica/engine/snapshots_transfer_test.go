@@ -7,13 +7,14 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftpb"
 )
 
 // announce offers the member a snapshot in a term. It returns the file that the member begins to fetch, or nil.
-func (m *engineMember) announce(term, index uint64) (wanted *SnapshotInfo) {
+func (m *engineMember) announce(term, index uint64) (wanted *base.SnapshotInfo) {
 	meta := &raftpb.SnapshotMetadata{Index: index, Term: 5, ConfState: m.g.members.Conf}
 	msg := &raftpb.Message{Type: raftpb.MsgSnap, Snapshot: &raftpb.Snapshot{Metadata: meta}}
 	m.receive(msg)
@@ -45,7 +46,7 @@ func TestSnapshotIsFetchedOnlyIfNeeded(t *testing.T) {
 		"a newer one of that leader":   {fetching, 5, 101, true},
 		"an older one of a new leader": {fetching, 6, 99, true},
 		"after a broken connection":    {failed(io.ErrUnexpectedEOF), 5, 100, true},
-		"soon after the disk failed":   {failed(ErrSnapshotNotStored), 5, 100, false},
+		"soon after the disk failed":   {failed(base.ErrSnapshotNotStored), 5, 100, false},
 		"the disk is full":             {func(m *engineMember) { m.engine.SetFull(raftlog.ErrFull) }, 5, 100, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -61,7 +62,7 @@ func TestSnapshotIsFetchedOnlyIfNeeded(t *testing.T) {
 
 // The leader stops offering a file only if the fault is in that file.
 func TestSnapshotFailureIsReportedToLeader(t *testing.T) {
-	for err, refused := range map[error]uint64{ErrSnapshotDamaged: 1, wire.ErrRefused: 1, ErrSnapshotNotStored: 0, io.ErrUnexpectedEOF: 0} {
+	for err, refused := range map[error]uint64{base.ErrSnapshotCorrupt: 1, wire.ErrRefused: 1, base.ErrSnapshotNotStored: 0, io.ErrUnexpectedEOF: 0} {
 		m := newEngineMember(t)
 		m.append(3)
 		wanted := m.announce(5, 100)
@@ -78,7 +79,7 @@ func TestSnapshotTransferOutlivesTheOneItReplaces(t *testing.T) {
 	first, second := m.announce(5, 100), m.announce(5, 200)
 	m.event(func(e *Engine) {
 		e.Fetched(m.g, first, nil, io.ErrUnexpectedEOF)
-		e.Fetched(m.g, second, &SnapshotInfo{Index: 200, Term: 5, Members: m.g.members}, nil)
+		e.Fetched(m.g, second, &base.SnapshotInfo{Index: 200, Term: 5, Members: m.g.members}, nil)
 	})
 	m.settle()
 	require.EqualValues(t, 200, m.g.Handed())
@@ -89,7 +90,9 @@ func TestSnapshotIsInstalledOnlyAfterTheLogIsSynced(t *testing.T) {
 	m := newEngineMember(t)
 	m.append(3)
 	wanted := m.announce(5, 100)
-	m.event(func(e *Engine) { e.Fetched(m.g, wanted, &SnapshotInfo{Index: 100, Term: 5, Members: m.g.members}, nil) })
+	m.event(func(e *Engine) {
+		e.Fetched(m.g, wanted, &base.SnapshotInfo{Index: 100, Term: 5, Members: m.g.members}, nil)
+	})
 	for range 3 {
 		m.step()
 		m.receive(&raftpb.Message{Type: raftpb.MsgHeartbeat})

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/replica/snapshot"
@@ -111,7 +112,7 @@ func (m *Member) backup(ctx context.Context, w io.Writer) error {
 	return err
 }
 
-var errBackupInterrupted = fmt.Errorf("%w, so this backup has failed: take another one", engine.ErrReplaced)
+var errBackupInterrupted = fmt.Errorf("%w, so this backup has failed: take another one", base.ErrReplaced)
 
 // copyForBackup calls Snapshot, and notes the index and the time of that state. The caller must end the job.
 func (m *Member) copyForBackup(ctx context.Context, about *snapshot.Backup) (j *job, failed error) {

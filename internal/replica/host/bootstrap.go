@@ -10,6 +10,7 @@ import (
 	"net"
 	"slices"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/sys/notify"
@@ -56,14 +57,14 @@ func (c *Config) checkFirstMember(unfit string) error {
 }
 
 func (c *Config) unfitError(unfit string) error {
-	return fmt.Errorf("%w: Dir: cannot bootstrap a cluster in %s: %s", engine.ErrConfig, c.Dir, unfit)
+	return fmt.Errorf("%w: Dir: cannot bootstrap a cluster in %s: %s", base.ErrConfig, c.Dir, unfit)
 }
 
 // checkRequest returns why a request for a bootstrap is refused, or nil.
 func (k *Kernel) checkRequest(join bool) error {
 	switch {
 	case join:
-		return engine.ErrJoins
+		return base.ErrJoins
 	case k.unfit != "":
 		return k.cfg.unfitError(k.unfit)
 	}
@@ -76,7 +77,7 @@ func (k *Kernel) Bootstrap() { k.event((*engine.Engine).Bootstrap) }
 // Bootstrap implements replica.Host.Bootstrap.
 func (h *Host) Bootstrap(ctx context.Context) error {
 	if h.ctx.Err() != nil {
-		return engine.ErrClosed
+		return base.ErrClosed
 	}
 	if err := cmp.Or(h.checkRequest(h.cfg.Join), ctx.Err()); err != nil {
 		return err
@@ -94,7 +95,7 @@ func (m *Member) Bootstrap(ctx context.Context) error {
 		return err
 	}
 	if posted := m.worker.Event(func(*engine.Engine) { m.group.Bootstrap() }); !posted {
-		return engine.ErrClosed
+		return base.ErrClosed
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/transport"
@@ -88,7 +89,7 @@ func wakeAGroup(t *testing.T, h *Host) (wake, rest func(*engine.Engine)) {
 		h.groups[0] = m
 		e.Admit(g, belonging.Entrance{Members: map[uint64]string{1: "a:1"}, Join: true})
 	}
-	return wake, func(e *engine.Engine) { e.Remove(g, engine.ErrClosed) }
+	return wake, func(e *engine.Engine) { e.Remove(g, base.ErrClosed) }
 }
 
 // An idle host wakes only for its signs of life. Its engine must still know the right tick whenever

@@ -15,8 +15,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/disk"
-	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/replica/transport"
 )
@@ -62,7 +62,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, 8<<20)
 	c.Logger = cmp.Or(c.Logger, slog.Default())
 	if problem := c.firstProblem(drawsID); problem != "" {
-		return c, fmt.Errorf("%w: %s", engine.ErrConfig, problem)
+		return c, fmt.Errorf("%w: %s", base.ErrConfig, problem)
 	}
 	return c, nil
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/membership"
 )
 
 // Founders compare their addresses letter for letter, also with those of earlier versions, and logs
@@ -86,11 +86,11 @@ func (c *Config) checkAddress(address string) string {
 
 // checkLength returns a problem if an address is too long to enter the log, or "".
 func checkLength(address string) string {
-	if len(address) <= belonging.MaxAddress {
+	if len(address) <= membership.MaxAddress {
 		return ""
 	}
 	return fmt.Sprintf("the address that begins with %.40q has %d bytes, more than the limit of %d: use a shorter one, "+
-		"which Config.Dial can look up", address, len(address), belonging.MaxAddress)
+		"which Config.Dial can look up", address, len(address), membership.MaxAddress)
 }
 
 // checkLengths is checkLength for the addresses with which a member without a log begins.

@@ -8,8 +8,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/belonging"
-	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/raftlog"
 )
 
@@ -32,16 +32,16 @@ func explainDir(dir string, err error) error {
 	if problem == "" {
 		return err
 	}
-	return fmt.Errorf("%w: Dir: %s: %w", engine.ErrConfig, problem, err)
+	return fmt.Errorf("%w: Dir: %s: %w", base.ErrConfig, problem, err)
 }
 
 // explainSnapshots corrects the error for missing snapshots if they lie behind a link to a disk that is not mounted.
 func explainSnapshots(dir string, err error) error {
-	if !errors.Is(err, engine.ErrSnapshotDamaged) {
+	if !errors.Is(err, base.ErrSnapshotCorrupt) {
 		return err
 	}
 	if problem := checkPath(dir); problem != "" {
-		return fmt.Errorf("%w: Dir: %s", engine.ErrConfig, problem)
+		return fmt.Errorf("%w: Dir: %s", base.ErrConfig, problem)
 	}
 	return err
 }

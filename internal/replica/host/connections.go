@@ -7,6 +7,7 @@ import (
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/transport"
 	"github.com/raft/raft/internal/sys/notify"
 )
@@ -63,7 +64,7 @@ func (h *Host) roll() transport.Roll {
 		r.Addresses[address] = true
 	}
 	// A Config keeps the initial members, also after their removal or move. So the log has the last word.
-	configure := func(configured map[uint64]string, members *belonging.Membership) {
+	configure := func(configured map[uint64]string, members *membership.Membership) {
 		for id, address := range configured {
 			if members.Addresses[id] == "" && members.Removed[id] == "" {
 				r.Addresses[address] = true
@@ -71,9 +72,9 @@ func (h *Host) roll() transport.Roll {
 		}
 	}
 	if r.Idle {
-		configure(h.cfg.Members, &belonging.Membership{})
+		configure(h.cfg.Members, &membership.Membership{})
 	}
-	seen := map[*belonging.Membership]bool{} // most groups share one
+	seen := map[*membership.Membership]bool{} // most groups share one
 	for _, m := range h.groups {
 		members := m.view.Members
 		configure(m.configured, members)

@@ -3,6 +3,7 @@ package host
 import (
 	"time"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/sys/notify"
 )
@@ -38,7 +39,7 @@ func (d driver) FetchEntries(f *EntryFetch) {
 
 func (d driver) Fetch(w *Worker, e engine.FetchSnapshot) { d.fetch(w, e) }
 
-func (d driver) StopFetches() { d.fetches.stop(engine.ErrFull) }
+func (d driver) StopFetches() { d.fetches.stop(base.ErrFull) }
 
 func (d driver) ViewChanged(e engine.ViewChanged) {
 	d.mu.Lock()

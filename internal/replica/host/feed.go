@@ -8,18 +8,16 @@ import (
 	"time"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/restore"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
 
-// ErrGap is replica.ErrGap.
-var ErrGap = errors.New("replica: the commands after this token's log position are not available")
-
 func gap(cause string) error {
 	return fmt.Errorf("%w, because %s: read a full copy of the state, "+
-		"and resume from the token (log position) of that copy", ErrGap, cause)
+		"and resume from the token (log position) of that copy", base.ErrGap, cause)
 }
 
 // Token is the content of a replica.Token.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/sys/notify"
 )
 
@@ -107,7 +107,7 @@ type job struct {
 func (g *gate) beginJob() (j *job, err error) {
 	g.update(func(w *gateWork) {
 		if w.restores > 0 {
-			err = engine.ErrReplaced
+			err = base.ErrReplaced
 			return
 		}
 		w.jobs++
@@ -146,7 +146,7 @@ func (j *job) copy(ctx context.Context, snapshot func() (func(io.Writer) error, 
 // interrupted returns engine.ErrReplaced if a restore waits for the job.
 func (j *job) interrupted() error {
 	if notify.IsClosed(j.interrupt) {
-		return engine.ErrReplaced
+		return base.ErrReplaced
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/private"
@@ -146,10 +147,10 @@ func (h *Host) checkRemoval(group uint64, force bool) error {
 	why, started := h.endings[group]
 	h.mu.Unlock()
 	hasData := h.log.Has(group)
-	givenUp := why == engine.ErrClosed || why == engine.ErrRemoved // a failure of the state machine may wrap them
+	givenUp := why == base.ErrClosed || why == base.ErrRemoved // a failure of the state machine may wrap them
 	switch {
 	case !hasData && !started && !h.placement.IsRemoved(group): // an earlier removal may have failed halfway
-		return fmt.Errorf("%w: group %d has no data on this host", engine.ErrConfig, group)
+		return fmt.Errorf("%w: group %d has no data on this host", base.ErrConfig, group)
 	case !hasData || givenUp || force:
 		return nil
 	}
@@ -160,7 +161,7 @@ func (h *Host) checkRemoval(group uint64, force bool) error {
 		cause = "has failed on this host"
 	}
 	return fmt.Errorf("%w: group %d %s. If the group's other hosts have all that you need, call Remove with Force, "+
-		"which turns off only this check", engine.ErrLastCopy, group, cause)
+		"which turns off only this check", base.ErrLastCopy, group, cause)
 }
 
 // Resign makes all leaders of this host hand over, and waits for that at most an election timeout.
@@ -217,4 +218,4 @@ func (h *Host) enter(group uint64) error {
 	return nil
 }
 
-func closedError(group uint64) error { return fmt.Errorf("group %d: %w", group, engine.ErrClosed) }
+func closedError(group uint64) error { return fmt.Errorf("group %d: %w", group, base.ErrClosed) }

@@ -12,8 +12,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
@@ -49,7 +50,7 @@ func TestSnapshotTransfersTakeTurns(t *testing.T) {
 		h.receiving <- struct{}{}
 	}
 	m.worker.Event(func(*engine.Engine) {
-		h.fetch(m.worker, engine.FetchSnapshot{Group: m.group, From: 2, Info: &engine.SnapshotInfo{Index: 9, Term: 3}})
+		h.fetch(m.worker, engine.FetchSnapshot{Group: m.group, From: 2, Info: &base.SnapshotInfo{Index: 9, Term: 3}})
 	})
 	begun := func() bool {
 		files, err := m.runner.files.List(snapshot.PartialSuffix)
@@ -66,9 +67,9 @@ func TestGroupRestartWaitsForRefusedWrites(t *testing.T) {
 	stop(m)
 	b, g, refused := &engine.Batch{}, h.log.Group(1), &h.worker(1).refused
 	require.NoError(t, b.SetNote(g, g.Note()))
-	refused.Take(b, engine.ErrFull)
+	refused.Take(b, base.ErrFull)
 	_, err := h.Start(t.Context(), Group{ID: 1}, typed(&sum{}), func(*Member) {})
-	require.ErrorIs(t, err, engine.ErrFull)
+	require.ErrorIs(t, err, base.ErrFull)
 	startAndCount(t, h, 2)
 
 	require.NoError(t, h.log.Write(&b.Batch))
@@ -134,7 +135,7 @@ func TestListeningPassesAddressesOfConfigDial(t *testing.T) {
 }
 
 func TestLongAddressThatIsStoredStaysValid(t *testing.T) {
-	long := strings.Repeat("a", belonging.MaxAddress+1)
+	long := strings.Repeat("a", membership.MaxAddress+1)
 	dir := t.TempDir()
 	open := func(address string) *Host {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -148,7 +149,7 @@ func TestLongAddressThatIsStoredStaysValid(t *testing.T) {
 	h := open("short")
 	require.NoError(t, h.Bootstrap(t.Context()))
 	m, _ := startAndCount(t, h, 1)
-	unchecked := belonging.ChangeDetails{Addresses: map[uint64]string{1: long}} // as Move of 0.14 proposes it
+	unchecked := membership.ChangeDetails{Addresses: map[uint64]string{1: long}} // as Move of 0.14 proposes it
 	require.NoError(t, m.change(t.Context(), raftpb.ConfChangeUpdateNode, 1, unchecked, false))
 	h.End()
 

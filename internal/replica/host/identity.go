@@ -13,8 +13,8 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/disk"
-	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/internal/sys/oserr"
 	"github.com/raft/raft/raftlog"
@@ -65,14 +65,14 @@ func OpenIdentity(files raftlog.FS, dir string, fresh IdentityRecord, log *raftl
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && len(log.Groups()) > 0:
 		return nil, fmt.Errorf("%w: Dir: %s is missing, but the member's Raft log exists: if the file was only moved, "+
-			"move it back; otherwise replace the member", engine.ErrConfig, identityPath(dir))
+			"move it back; otherwise replace the member", base.ErrConfig, identityPath(dir))
 	case errors.Is(err, fs.ErrNotExist):
 		i = newIdentity(files, dir, &fresh)
 		return i, i.update(func(*IdentityRecord) {})
 	case err != nil:
 		return nil, err
 	case i.Get().ID != fresh.ID:
-		return nil, fmt.Errorf("%w: Dir: %s holds the data of member %d, not %d: a new member needs a directory of its own", engine.ErrConfig, dir, i.Get().ID, fresh.ID)
+		return nil, fmt.Errorf("%w: Dir: %s holds the data of member %d, not %d: a new member needs a directory of its own", base.ErrConfig, dir, i.Get().ID, fresh.ID)
 	}
 	if err := i.checkOwns(log); err != nil {
 		return nil, err
@@ -94,7 +94,7 @@ func OpenIdentity(files raftlog.FS, dir string, fresh IdentityRecord, log *raftl
 func (i *Identity) checkOwns(log *raftlog.Log) error {
 	if own := i.Get().LogID; own != 0 && own != log.ID() {
 		return fmt.Errorf("%w: Dir: the Raft log and %s come from different directories: put the matching files back, "+
-			"or replace this member", engine.ErrConfig, i.path)
+			"or replace this member", base.ErrConfig, i.path)
 	}
 	return nil
 }
@@ -122,7 +122,7 @@ func checkLog(files raftlog.FS, dir string) error {
 		return nil
 	}
 	return fmt.Errorf("%w: Dir: a member has run in %s, but its log in %s is gone. If the log's file system is "+
-		"not mounted, mount it. Otherwise, replace this member", engine.ErrConfig, dir, log)
+		"not mounted, mount it. Otherwise, replace this member", base.ErrConfig, dir, log)
 }
 
 // readIdentity reads the identity file of a member. A missing file is an error.
@@ -137,7 +137,7 @@ func readIdentity(files raftlog.FS, dir string) (*Identity, error) {
 		err = errors.New("the file has no directory id")
 	}
 	if err != nil {
-		return nil, engine.AsDataLoss(fmt.Errorf("%w: Dir: %s is corrupt, so this member must be replaced: %w", engine.ErrConfig, i.path, err))
+		return nil, base.AsDataLoss(fmt.Errorf("%w: Dir: %s is corrupt, so this member must be replaced: %w", base.ErrConfig, i.path, err))
 	}
 	return i, nil
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/raftlog"
 )
@@ -26,7 +27,7 @@ func (r *Runner) open(ctx context.Context, cfg *engine.GroupConfig) error {
 		return err
 	}
 	usable, err := r.files.Usable(cfg.Logger, cfg.Log)
-	if err = explainSnapshots(r.files.Path(), err); err != nil && !errors.Is(err, engine.ErrSnapshotDamaged) {
+	if err = explainSnapshots(r.files.Path(), err); err != nil && !errors.Is(err, base.ErrSnapshotCorrupt) {
 		return err
 	}
 	if damaged != nil && mending == nil && r.resumer() != nil {
@@ -54,12 +55,12 @@ func (r *Runner) open(ctx context.Context, cfg *engine.GroupConfig) error {
 	} else if newest == nil {
 		return r.openDamaged(cfg, usable, r.foundDamage(mending, markMending))
 	}
-	cfg.Snapshots = []*engine.SnapshotInfo{newest}
+	cfg.Snapshots = []*base.SnapshotInfo{newest}
 	return r.endOpen(cfg, cfg.Snapshots, markMending, r.resumeRepair(ctx, newest))
 }
 
 // newestIfWhole returns the newest snapshot if it holds the state, or else nil.
-func newestIfWhole(usable []*engine.SnapshotInfo) *engine.SnapshotInfo {
+func newestIfWhole(usable []*base.SnapshotInfo) *base.SnapshotInfo {
 	if n := len(usable); n > 0 && !usable[n-1].Stateless {
 		return usable[n-1]
 	}
@@ -67,7 +68,7 @@ func newestIfWhole(usable []*engine.SnapshotInfo) *engine.SnapshotInfo {
 }
 
 // endOpen handles the outcome of setting up the state. mark is the kind of the member's mark, or "".
-func (r *Runner) endOpen(cfg *engine.GroupConfig, usable []*engine.SnapshotInfo, mark string, err error) error {
+func (r *Runner) endOpen(cfg *engine.GroupConfig, usable []*base.SnapshotInfo, mark string, err error) error {
 	if err == nil {
 		cfg.Snapshots, err = r.shedAtStart(cfg.Snapshots)
 	}
@@ -77,7 +78,7 @@ func (r *Runner) endOpen(cfg *engine.GroupConfig, usable []*engine.SnapshotInfo,
 		return err
 	}
 	d := r.foundDamage(err, mark)
-	if inRestore && (r.disk != nil || mark != "") && !errors.Is(err, engine.ErrSnapshotDamaged) {
+	if inRestore && (r.disk != nil || mark != "") && !errors.Is(err, base.ErrSnapshotCorrupt) {
 		d.Unrestored, d.Rejected, d.Resumable = failed.of, isLoss(err), false
 	}
 	if d.Rejected && mark == markMending && r.files.MarkGood(failed.of) == nil && r.marks.set(markDamaged, mark, err) == nil {
@@ -89,13 +90,13 @@ func (r *Runner) endOpen(cfg *engine.GroupConfig, usable []*engine.SnapshotInfo,
 // failedRestore is the error of a start that has failed to restore a snapshot.
 type failedRestore struct {
 	error
-	of *engine.SnapshotInfo
+	of *base.SnapshotInfo
 }
 
 func (e *failedRestore) Unwrap() error { return e.error }
 
 // restoreAtStart restores a snapshot. If that works, it calls finish.
-func (r *Runner) restoreAtStart(ctx context.Context, info *engine.SnapshotInfo, finish func() error) error {
+func (r *Runner) restoreAtStart(ctx context.Context, info *base.SnapshotInfo, finish func() error) error {
 	r.index.Store(info.Index)
 	err := r.restoreFile(ctx.Err, info)
 	if err == nil {
@@ -108,7 +109,7 @@ func (r *Runner) restoreAtStart(ctx context.Context, info *engine.SnapshotInfo, 
 }
 
 // beginDespite is like begin. lost is the error if no snapshot file is usable. A machine on disk may need none.
-func (r *Runner) beginDespite(ctx context.Context, lost error, usable []*engine.SnapshotInfo, cfg *engine.GroupConfig) ([]*engine.SnapshotInfo, error) {
+func (r *Runner) beginDespite(ctx context.Context, lost error, usable []*base.SnapshotInfo, cfg *engine.GroupConfig) ([]*base.SnapshotInfo, error) {
 	if r.lacksRewrite(usable) {
 		return nil, errNoRewrite
 	}
@@ -141,11 +142,11 @@ func (r *Runner) beginDespite(ctx context.Context, lost error, usable []*engine.
 	}
 	r.disk.committed = applied
 	r.index.Store(applied)
-	return []*engine.SnapshotInfo{members}, nil
+	return []*base.SnapshotInfo{members}, nil
 }
 
 // isAlone reports whether the stored members are only this one.
-func isAlone(cfg *engine.GroupConfig, usable []*engine.SnapshotInfo) (bool, error) {
+func isAlone(cfg *engine.GroupConfig, usable []*base.SnapshotInfo) (bool, error) {
 	usable, err := orLoggedMembers(usable, cfg.Log)
 	if err != nil {
 		return false, err
@@ -155,7 +156,7 @@ func isAlone(cfg *engine.GroupConfig, usable []*engine.SnapshotInfo) (bool, erro
 }
 
 // resumeAlone checks the mark of a resumer that has no member to ask.
-func (r *Runner) resumeAlone(ctx context.Context, cfg *engine.GroupConfig, usable []*engine.SnapshotInfo, lost error, d *damage) (err error) {
+func (r *Runner) resumeAlone(ctx context.Context, cfg *engine.GroupConfig, usable []*base.SnapshotInfo, lost error, d *damage) (err error) {
 	cfg.Snapshots, err = r.beginDespite(ctx, lost, usable, cfg)
 	if errors.Is(err, raft.ErrDataLoss) {
 		d.Cause = err
@@ -188,7 +189,7 @@ func (r *Runner) askApplied() error {
 }
 
 // resumeRepair repeats a repair that a crash has interrupted.
-func (r *Runner) resumeRepair(ctx context.Context, info *engine.SnapshotInfo) error {
+func (r *Runner) resumeRepair(ctx context.Context, info *base.SnapshotInfo) error {
 	r.diskIndex = 0
 	return r.restoreAtStart(ctx, info, r.endRepair)
 }
@@ -204,9 +205,9 @@ func (r *Runner) foundDamage(cause error, mark string) *damage {
 }
 
 // openDamaged prepares a member that has no state yet.
-func (r *Runner) openDamaged(cfg *engine.GroupConfig, usable []*engine.SnapshotInfo, d *damage) (err error) {
+func (r *Runner) openDamaged(cfg *engine.GroupConfig, usable []*base.SnapshotInfo, d *damage) (err error) {
 	if good := d.Unrestored; good != nil {
-		if i := slices.IndexFunc(usable, func(info *engine.SnapshotInfo) bool { return info.Index == good.Index }); i >= 0 {
+		if i := slices.IndexFunc(usable, func(info *base.SnapshotInfo) bool { return info.Index == good.Index }); i >= 0 {
 			d.Unrestored = usable[i] // the engine compares pointers
 		}
 	}
@@ -235,7 +236,7 @@ func (r *Runner) openDamaged(cfg *engine.GroupConfig, usable []*engine.SnapshotI
 }
 
 // sortOut returns the snapshots that the engine of a damaged machine on disk gets to know. good is Damage.Unrestored.
-func sortOut(usable []*engine.SnapshotInfo, good *engine.SnapshotInfo, log *raftlog.Group) (kept []*engine.SnapshotInfo, err error) {
+func sortOut(usable []*base.SnapshotInfo, good *base.SnapshotInfo, log *raftlog.Group) (kept []*base.SnapshotInfo, err error) {
 	first, err := log.FirstIndex()
 	for i, info := range usable {
 		anchorsCompactedLog := i == 0 && first > 1
@@ -247,12 +248,12 @@ func sortOut(usable []*engine.SnapshotInfo, good *engine.SnapshotInfo, log *raft
 }
 
 // orLoggedMembers returns snapshots from which the members follow, with the log.
-func orLoggedMembers(usable []*engine.SnapshotInfo, log *raftlog.Group) ([]*engine.SnapshotInfo, error) {
+func orLoggedMembers(usable []*base.SnapshotInfo, log *raftlog.Group) ([]*base.SnapshotInfo, error) {
 	if first, err := log.FirstIndex(); err != nil || first == 1 || len(usable) > 0 {
 		return usable, err
 	}
 	if info := engine.LoggedMembers(log); info != nil {
-		return []*engine.SnapshotInfo{info}, nil
+		return []*base.SnapshotInfo{info}, nil
 	}
 	return nil, errors.New("no usable snapshot file was found, and this member's data was written by library " +
 		"version 0.5 or older, which stored the membership only in the snapshot files. If those files were moved, " +

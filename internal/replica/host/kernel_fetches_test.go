@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/base"
 )
 
 // poolWith returns a pool with two places, in which a fetch of each of these members waits.
@@ -50,7 +50,7 @@ func TestFetchPoolLimitsWaitingResults(t *testing.T) {
 
 func TestFetchPoolSkipsEndedMembers(t *testing.T) {
 	p, fetches := poolWith(&Runner{}, &Runner{})
-	fetches[0].runner.stop(engine.ErrClosed)
+	fetches[0].runner.stop(base.ErrClosed)
 	require.Same(t, fetches[1], p.take())
 	require.Empty(t, p.waiting)
 }

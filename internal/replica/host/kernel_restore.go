@@ -3,6 +3,7 @@ package host
 import (
 	"errors"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/wire"
 )
@@ -36,7 +37,7 @@ func (r *Restoration) Piece() (_ wire.Piece, ok bool) { return r.piece, r.piece.
 func (r *Restoration) Advance(err error) (over bool, outcome error) {
 	switch {
 	case r.piece.ID == 0 && err != nil:
-		return true, engine.NoEffect(err)
+		return true, base.NoEffect(err)
 	case r.piece.ID == 0:
 		r.piece.ID = r.source.Rewind()
 		return false, nil
@@ -45,11 +46,11 @@ func (r *Restoration) Advance(err error) (over bool, outcome error) {
 	case r.piece.Last:
 		return r.cancel(err)
 	case err != nil:
-		return r.cancel(engine.WithoutEffect(err))
+		return r.cancel(base.WithoutEffect(err))
 	}
 	data, err := r.source.Next()
 	if err != nil {
-		return r.cancel(engine.NoEffect(err))
+		return r.cancel(base.NoEffect(err))
 	}
 	r.piece = wire.Piece{ID: r.piece.ID, Number: r.piece.Number + 1, Last: len(data) == 0, Data: data}
 	return false, nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
@@ -21,7 +22,7 @@ func TestDiskFullBatchIsKeptBeforeItIsReported(t *testing.T) {
 	defer log.Close()
 	w := &Worker{kernel: &Kernel{log: log, maybeFull: make(chan struct{}, 1)}}
 	w.refused.mu.Lock()
-	go w.written(&engine.Batch{}, engine.ErrFull)
+	go w.written(&engine.Batch{}, base.ErrFull)
 	select {
 	case <-w.kernel.maybeFull:
 		w.refused.mu.Unlock()

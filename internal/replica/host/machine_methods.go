@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"strings"
 
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/base"
 )
 
 // A type assertion cannot tell a machine that lacks an optional interface from one that has got it half right. The latter
@@ -69,7 +69,7 @@ func CheckMethods[C any](machine any) error {
 		return nil
 	}
 	if mistake := findMistake(reflect.TypeOf(machine), optionalMethods[C](machine), has[Persistent](machine)); mistake != "" {
-		return fmt.Errorf("%w: the state machine %T %s. If the method has another purpose, rename it", engine.ErrConfig, machine, mistake)
+		return fmt.Errorf("%w: the state machine %T %s. If the method has another purpose, rename it", base.ErrConfig, machine, mistake)
 	}
 	return checkWrapped(machine)
 }
@@ -92,7 +92,7 @@ func checkWrapped(machine any) error {
 		return nil
 	}
 	return fmt.Errorf("%w: the FSM %T has %s, but %T does not pass such calls on: define that on a type that embeds "+
-		"*raftfsm.Machine, and pass a value of this type", engine.ErrConfig, fsm, hidden, machine)
+		"*raftfsm.Machine, and pass a value of this type", base.ErrConfig, fsm, hidden, machine)
 }
 
 func findMistake(typ reflect.Type, methods []optional, persistent bool) string {

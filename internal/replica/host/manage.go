@@ -8,8 +8,10 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftpb"
 )
@@ -51,18 +53,18 @@ func (m *Member) requireKnown(ctx context.Context, known func() bool) error {
 		return nil
 	}
 	if err := m.catchUp(ctx); err != nil {
-		return engine.NoEffect(err)
+		return base.NoEffect(err)
 	}
 	if !known() {
-		return engine.NoEffect(engine.RefusedUnknown)
+		return base.NoEffect(engine.RefusedUnknown)
 	}
 	return nil
 }
 
 // Remove implements replica.Member.Remove.
 func (m *Member) Remove(ctx context.Context, id uint64, force bool) error {
-	err := m.change(ctx, raftpb.ConfChangeRemoveNode, id, belonging.ChangeDetails{}, force)
-	if id == m.host.cfg.ID && errors.Is(err, engine.ErrRemoved) {
+	err := m.change(ctx, raftpb.ConfChangeRemoveNode, id, membership.ChangeDetails{}, force)
+	if id == m.host.cfg.ID && errors.Is(err, base.ErrRemoved) {
 		err = nil // ErrRemoved means that this member is removed, as requested
 	}
 	if err != nil && !errors.Is(err, engine.RefusedSpent) { // that refusal also says that the member is gone
@@ -77,7 +79,7 @@ func (m *Member) Move(ctx context.Context, id uint64, address string) error {
 	if err != nil {
 		return err
 	}
-	details := belonging.ChangeDetails{Addresses: map[uint64]string{id: address}, Moved: id}
+	details := membership.ChangeDetails{Addresses: map[uint64]string{id: address}, Moved: id}
 	if err := m.change(ctx, raftpb.ConfChangeUpdateNode, id, details, false); err != nil {
 		return err
 	}
@@ -150,7 +152,7 @@ func (m *Member) add(ctx context.Context, id uint64, address string, former uint
 		return err
 	}
 	if former == id {
-		return engine.NoEffect(errors.New("a member cannot replace itself: the new one needs another id"))
+		return base.NoEffect(errors.New("a member cannot replace itself: the new one needs another id"))
 	}
 	nonVoter, err := m.beginAdding(ctx, id, address, former, how)
 	if errors.Is(err, engine.RefusedKnown) && m.catchUp(ctx) == nil {
@@ -168,12 +170,12 @@ func (m *Member) add(ctx context.Context, id uint64, address string, former uint
 		_, spent := v.Members.Removed[id]
 		switch otherRole := known && v.Members.NonVoter(id) != nonVoter; {
 		case spent && current:
-			return engine.NoEffect(engine.RefusedSpent)
+			return base.NoEffect(engine.RefusedSpent)
 		case otherRole && current:
-			return engine.UnknownOutcome(fmt.Errorf("a concurrent call changed the role (voter or non-voter) of member %d", id))
+			return base.UnknownOutcome(fmt.Errorf("a concurrent call changed the role (voter or non-voter) of member %d", id))
 		case spent || otherRole: // the view may lack the change of this call
 			if err := m.catchUp(ctx); err != nil {
-				return engine.UnknownOutcome(err)
+				return base.UnknownOutcome(err)
 			}
 			current = true
 			continue
@@ -185,18 +187,18 @@ func (m *Member) add(ctx context.Context, id uint64, address string, former uint
 			return m.settle(ctx, how.Force)
 		}
 		if err := m.checkNewcomer(ctx, id, earlier); err != nil {
-			return engine.UnknownOutcome(fmt.Errorf("member %d at %s %w", id, address, err))
+			return base.UnknownOutcome(fmt.Errorf("member %d at %s %w", id, address, err))
 		}
 		select {
 		case <-changed:
 		case <-m.pulse.next():
 			if err := w.check(ctx); err != nil {
-				return engine.UnknownOutcome(fmt.Errorf("member %d at %s has not caught up yet: %w", id, address, err))
+				return base.UnknownOutcome(fmt.Errorf("member %d at %s has not caught up yet: %w", id, address, err))
 			}
 		case <-ctx.Done():
-			return engine.UnknownOutcome(fmt.Errorf("member %d at %s has not caught up yet%s: %w", id, address, m.obstacle(id), m.whyEnded(ctx)))
+			return base.UnknownOutcome(fmt.Errorf("member %d at %s has not caught up yet%s: %w", id, address, m.obstacle(id), m.whyEnded(ctx)))
 		case <-m.ended:
-			return engine.UnknownOutcome(m.err)
+			return base.UnknownOutcome(m.err)
 		}
 	}
 }
@@ -205,11 +207,11 @@ func (m *Member) add(ctx context.Context, id uint64, address string, former uint
 func (m *Member) beginAdding(ctx context.Context, id uint64, address string, former uint64, how ChangeOptions) (nonVoter bool, _ error) {
 	if m.has(id) || m.has(former) {
 		// Roles change, so an old view is not enough. But a member that was replaced learns nothing more.
-		if err := m.catchUp(ctx); err != nil && !errors.Is(err, engine.ErrRemoved) {
+		if err := m.catchUp(ctx); err != nil && !errors.Is(err, base.ErrRemoved) {
 			if v, _ := m.now(); v.Members.Adding(id) {
-				return false, engine.UnknownOutcome(err)
+				return false, base.UnknownOutcome(err)
 			}
-			return false, engine.NoEffect(err)
+			return false, base.NoEffect(err)
 		}
 	}
 	v, _ := m.now()
@@ -220,7 +222,7 @@ func (m *Member) beginAdding(ctx context.Context, id uint64, address string, for
 		return nonVoter, nil
 	}
 	if isNew := v.Members.Addresses[id] == "" || v.Members.Voteless[id]; isNew && !nonVoter && m.wantsNoVote(ctx, id, address) {
-		return false, engine.NoEffect(fmt.Errorf("the new member at %s has Config.NonVoter, but this call would make it a voter: "+
+		return false, base.NoEffect(fmt.Errorf("the new member at %s has Config.NonVoter, but this call would make it a voter: "+
 			"pass NonVoter (--non-voter), or restart that member without the setting", address))
 	}
 	kind, details := v.Members.Addition(id, address, former, nonVoter)
@@ -267,7 +269,7 @@ func (m *Member) unheard(id uint64) string {
 // usable returns the address as it goes into the log, or an error if it or the id is not valid for a member.
 func (m *Member) usable(id uint64, address string) (string, error) {
 	if id == 0 {
-		return "", engine.NoEffect(errors.New("0 is not a valid member id"))
+		return "", base.NoEffect(errors.New("0 is not a valid member id"))
 	}
 	if err := m.requireFit(address); err != nil {
 		return "", err
@@ -283,7 +285,7 @@ func (m *Member) usable(id uint64, address string) (string, error) {
 func (m *Member) requireFit(address string) error {
 	address = m.host.cfg.trimmed(address)
 	if v, _ := m.now(); !v.Members.Fits(address) {
-		return engine.NoEffect(errors.New(checkLength(address)))
+		return base.NoEffect(errors.New(checkLength(address)))
 	}
 	return nil
 }
@@ -296,15 +298,15 @@ func (h *Host) usable(who, address string) (string, error) {
 		problem = fmt.Sprintf("other members cannot reach %s at %s: choose a port other than 0", who, address)
 	}
 	if problem != "" {
-		return "", engine.NoEffect(errors.New(problem))
+		return "", base.NoEffect(errors.New(problem))
 	}
 	return address, nil
 }
 
 // change proposes a change of one member, and waits until it is applied.
-func (m *Member) change(ctx context.Context, kind raftpb.ConfChangeType, id uint64, details belonging.ChangeDetails, force bool) error {
+func (m *Member) change(ctx context.Context, kind raftpb.ConfChangeType, id uint64, details membership.ChangeDetails, force bool) error {
 	details.Force = force
-	return m.outcome(ctx, engine.NewChange(belonging.Change(kind, id, details)))
+	return m.outcome(ctx, engine.NewChange(membership.Change(kind, id, details)))
 }
 
 // isForeignCandidate reports whether a member that is being added is known to belong to another cluster.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 )
 
@@ -32,5 +33,5 @@ func (m *Member) checkNewcomer(ctx context.Context, id, earlier uint64) error {
 	}
 	return fmt.Errorf("stays without a vote until a comparison agrees: %w after the same commands. Remove that member, or correct "+
 		"its state machine. If the cluster's state machines held data before Open, take a backup of a member with that data, "+
-		"and restore it", engine.ErrDiverged)
+		"and restore it", base.ErrDiverged)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/sys/notify"
@@ -28,10 +29,10 @@ func (m *Member) idAt(ctx context.Context, address string, former uint64) (uint6
 	}
 	if notify.IsClosed(m.ended) {
 		// An earlier call may have replaced this very member. It can ask no host, but knows its successor.
-		if id := m.listedAt(address, former); id != 0 && errors.Is(m.err, engine.ErrRemoved) {
+		if id := m.listedAt(address, former); id != 0 && errors.Is(m.err, base.ErrRemoved) {
 			return id, nil
 		}
-		return 0, engine.NoEffect(m.err)
+		return 0, base.NoEffect(m.err)
 	}
 	if wait, is := errors.AsType[*waitError](err); is {
 		wait.cause = m.whyEnded(ctx)
@@ -115,13 +116,13 @@ func (h *Host) awaitID(ctx context.Context, stop <-chan struct{}, address string
 				"use exactly that address, or pass its id, %d; otherwise check the host name",
 				address, there.Address, there.ID)
 			if time.Since(fitAt) >= strayTicks*h.cfg.Tick {
-				return 0, engine.NoEffect(errors.New(why))
+				return 0, base.NoEffect(errors.New(why))
 			}
 		}
 		_ = notify.Sleep(asking, h.cfg.Tick)
 	}
 	if ctx.Err() == nil {
-		return 0, engine.NoEffect(engine.ErrClosed)
+		return 0, base.NoEffect(base.ErrClosed)
 	}
-	return 0, engine.NoEffect(&waitError{cause: ctx.Err(), why: why})
+	return 0, base.NoEffect(&waitError{cause: ctx.Err(), why: why})
 }

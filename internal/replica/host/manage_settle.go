@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/sys/notify"
 )
@@ -23,7 +24,7 @@ func (m *Member) settle(ctx context.Context, forced bool) error {
 		defer cancel()
 	}
 	err := m.awaitSettlement(ctx)
-	if errors.Is(err, engine.ErrDeposed) {
+	if errors.Is(err, base.ErrDeposed) {
 		if again := m.settleUnderAnyLeader(ctx); again == nil {
 			return nil
 		}
@@ -53,7 +54,7 @@ func (m *Member) settleUnderAnyLeader(ctx context.Context) error {
 
 func (m *Member) awaitSettlement(ctx context.Context) error {
 	err := m.commitSettlement(ctx)
-	if errors.Is(err, engine.ErrRemoved) {
+	if errors.Is(err, base.ErrRemoved) {
 		return m.awaitSettledRemoval(ctx)
 	}
 	return err

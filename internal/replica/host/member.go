@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/raftlog"
 )
@@ -313,7 +314,7 @@ func (m *Member) survey(ctx context.Context, s *engine.Survey) []engine.Status {
 // Stop begins to end the member. A leader first hands over.
 func (m *Member) Stop() {
 	m.resign()
-	m.worker.Event(func(e *engine.Engine) { e.Remove(m.group, engine.ErrClosed) })
+	m.worker.Event(func(e *engine.Engine) { e.Remove(m.group, base.ErrClosed) })
 }
 
 // If this member leads, resign hands leadership over. It waits for the new leader, but not longer

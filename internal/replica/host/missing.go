@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/internal/sys/oserr"
@@ -61,7 +62,7 @@ func (m *Member) checkSnapshot() (missing bool) {
 }
 
 // keeps notes the snapshots of the runner's group, the oldest first.
-func (r *Runner) keeps(snapshots []*engine.SnapshotInfo) {
+func (r *Runner) keeps(snapshots []*base.SnapshotInfo) {
 	if len(snapshots) > 0 {
 		r.newest.Store(snapshots[len(snapshots)-1])
 	}
@@ -91,7 +92,7 @@ func (k *Kernel) checkIdentity() {
 		k.identityMissing.Store(nil)
 		return
 	}
-	k.identityMissing.Store(&oserr.Obstruction{Text: err.Error(), Matches: []error{raftlog.ErrMissing, engine.ErrFull}})
+	k.identityMissing.Store(&oserr.Obstruction{Text: err.Error(), Matches: []error{raftlog.ErrMissing, base.ErrFull}})
 	notify.Send(k.maybeFull)
 }
 

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
@@ -48,9 +49,9 @@ func (p *Placement) Claim(group uint64) (release func(), err error) {
 	defer p.mu.Unlock()
 	switch {
 	case IsPage(group):
-		return nil, fmt.Errorf("%w: Group: %d is not a valid group number: the largest is %d", engine.ErrConfig, group, uint64(firstPageID-1))
+		return nil, fmt.Errorf("%w: Group: %d is not a valid group number: the largest is %d", base.ErrConfig, group, uint64(firstPageID-1))
 	case p.claimed[group]:
-		return nil, fmt.Errorf("%w: group %d is running on this host; close the group's Member first", engine.ErrConfig, group)
+		return nil, fmt.Errorf("%w: group %d is running on this host; close the group's Member first", base.ErrConfig, group)
 	}
 	p.claimed[group] = true
 	return func() {
@@ -92,12 +93,12 @@ func (p *Placement) Admit(group uint64, join bool) (t belonging.Trace, _ error) 
 	case t.Removals == 0:
 		return t, fmt.Errorf("group %d cannot run on this host again: its votes are not known, so the host could "+
 			"vote twice in one term (the group was removed from the host either by a library version before 0.5 or after "+
-			"data corruption): %w", group, engine.ErrRemoved)
+			"data corruption): %w", group, base.ErrRemoved)
 	case !join:
 		return t, fmt.Errorf("group %d was removed from this host; to move it back, start the group here with "+
-			"Group.Join set, and then add this host as a member of the group: %w", group, engine.ErrRemoved)
+			"Group.Join set, and then add this host as a member of the group: %w", group, base.ErrRemoved)
 	case p.removal != nil || p.log.Has(group):
-		return t, fmt.Errorf("the removal of group %d from this host is not complete; call Host.Remove again: %w", group, engine.ErrRemoved)
+		return t, fmt.Errorf("the removal of group %d from this host is not complete; call Host.Remove again: %w", group, base.ErrRemoved)
 	}
 	// No crash may bring a snapshot of the former member back.
 	removeErr := p.removeSnapshots(group)
@@ -137,7 +138,7 @@ func (p *Placement) CheckSettled(group uint64, refused *refusedBatches) error {
 		return nil
 	}
 	return fmt.Errorf("group %d: %w; the group's last writes are waiting, so try again when the log can grow",
-		group, cmp.Or(p.log.Full(), engine.ErrFull))
+		group, cmp.Or(p.log.Full(), base.ErrFull))
 }
 
 // CheckKnown returns an error if this group may have been removed from this host. That is so if the
@@ -161,7 +162,7 @@ func (p *Placement) Remove(group uint64, refused *refusedBatches, write func(*ra
 	}
 	if !p.IsRemoved(group) || p.log.Has(group) || p.CheckSettled(group, refused) != nil {
 		err := p.CheckSettled(group, refused)
-		if err != nil && (!errors.Is(err, engine.ErrFull) || !refused.drop(p.log, p.log.Group(group))) {
+		if err != nil && (!errors.Is(err, base.ErrFull) || !refused.drop(p.log, p.log.Group(group))) {
 			return err
 		}
 		trace := p.nextTrace(group)

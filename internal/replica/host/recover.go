@@ -11,9 +11,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
@@ -28,7 +29,7 @@ func Recover(dir string, force bool) (r *Recovery, err error) {
 	err = withLog(dir, func(me *Identity, log *raftlog.Log) (err error) {
 		if hasGroupsOfHost(log) {
 			// Other groups may need the connections that Recover would refuse.
-			return fmt.Errorf("%w: %s is the data directory of a multi-group Host: use RecoverGroups", engine.ErrConfig, dir)
+			return fmt.Errorf("%w: %s is the data directory of a multi-group Host: use RecoverGroups", base.ErrConfig, dir)
 		}
 		r, err = recoverSingle(me, log, 0, force)
 		return err
@@ -63,7 +64,7 @@ func recoverGroups(dir string, groups []uint64, before uint64) (map[uint64]Recov
 	recovered := map[uint64]Recovery{}
 	err := withLog(dir, func(me *Identity, log *raftlog.Log) error {
 		if i := slices.IndexFunc(groups, func(id uint64) bool { return !log.Has(id) }); i >= 0 {
-			return fmt.Errorf("%w: %s has no data for group %d", engine.ErrConfig, dir, groups[i])
+			return fmt.Errorf("%w: %s has no data for group %d", base.ErrConfig, dir, groups[i])
 		}
 		for _, id := range groups {
 			r, err := recoverGroup(me, log, id, before, false)
@@ -187,7 +188,7 @@ func refuseDamaged(m marks) error {
 }
 
 // expel makes this host refuse the connections of other members.
-func (i *Identity) expel(others []uint64, members *belonging.Membership) error {
+func (i *Identity) expel(others []uint64, members *membership.Membership) error {
 	return i.update(func(r *IdentityRecord) {
 		// An older copy may know members that its log does not name. What they have heard of it must not end it again.
 		maps.DeleteFunc(r.DirIDs, func(other uint64, dir string) bool {
@@ -205,12 +206,12 @@ const readPiece = 8 << 20
 
 // lastMembership returns the members after the last entry of the log, even if it is not committed.
 // It also returns the index of the newest snapshot, or 0.
-func lastMembership(files *snapshot.Dir, log *raftlog.Group) (_ *belonging.Membership, snapshot uint64, _ error) {
+func lastMembership(files *snapshot.Dir, log *raftlog.Group) (_ *membership.Membership, snapshot uint64, _ error) {
 	usable, err := files.Usable(slog.New(slog.DiscardHandler), log)
-	if errors.Is(err, engine.ErrSnapshotDamaged) && engine.IsStateOnDisk(log) {
+	if errors.Is(err, base.ErrSnapshotCorrupt) && engine.IsStateOnDisk(log) {
 		usable, err = orLoggedMembers(nil, log)
 	}
-	if errors.Is(err, engine.ErrSnapshotDamaged) {
+	if errors.Is(err, base.ErrSnapshotCorrupt) {
 		return nil, 0, fmt.Errorf("%w. If the snapshot files were moved, move them back. Otherwise, start this "+
 			"member together with a healthy member, whose state will replace the local one. With an on-disk state machine, "+
 			"such as raftsql, starting this member alone is enough to recreate the files", err)
@@ -221,8 +222,8 @@ func lastMembership(files *snapshot.Dir, log *raftlog.Group) (_ *belonging.Membe
 }
 
 // membershipAfter is like lastMembership, for the given snapshots.
-func membershipAfter(usable []*engine.SnapshotInfo, log *raftlog.Group) (_ *belonging.Membership, snapshot uint64, _ error) {
-	members := &belonging.Membership{}
+func membershipAfter(usable []*base.SnapshotInfo, log *raftlog.Group) (_ *membership.Membership, snapshot uint64, _ error) {
+	members := &membership.Membership{}
 	if len(usable) > 0 {
 		newest := usable[len(usable)-1]
 		members, snapshot = newest.Members, newest.Index

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"unicode/utf8"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
@@ -32,7 +33,7 @@ const (
 )
 
 var errNoIndex = fmt.Errorf("%w: log index 0 is invalid, because the first index is 1: pass the index of the failed command, "+
-	"as shown in the error that stopped the member", engine.ErrConfig)
+	"as shown in the error that stopped the member", base.ErrConfig)
 
 // RecoverBefore implements replica.RecoverBefore.
 func RecoverBefore(dir string, index uint64, force bool) error {
@@ -42,7 +43,7 @@ func RecoverBefore(dir string, index uint64, force bool) error {
 	return withLog(dir, func(me *Identity, log *raftlog.Log) (err error) {
 		groups := append(slices.DeleteFunc(log.Groups(), IsPage), 0)
 		if len(groups) > 2 {
-			return fmt.Errorf("%w: %s holds several groups of a Host: use RecoverGroupBefore", engine.ErrConfig, dir)
+			return fmt.Errorf("%w: %s holds several groups of a Host: use RecoverGroupBefore", base.ErrConfig, dir)
 		}
 		if groups[0] == 0 {
 			_, err = recoverSingle(me, log, index, force)
@@ -218,7 +219,7 @@ func checkDropped(files *snapshot.Dir, log *raftlog.Group, applied uint64) error
 		return fmt.Errorf("%w: RecoverBefore has dropped the commands from index %d on, but the applied index of "+
 			"the state machine's database has reached %d. The database already contains dropped commands, so this member "+
 			"cannot start. Move this data directory aside. Then call RecoverBefore on a member that failed to apply the "+
-			"first dropped command. If there is no such member, restore a backup", engine.ErrConfig, first, applied)
+			"first dropped command. If there is no such member, restore a backup", base.ErrConfig, first, applied)
 	}
 	return nil
 }

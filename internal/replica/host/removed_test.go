@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftpb"
@@ -63,7 +63,7 @@ func TestRemovedGroupsWithGaps(t *testing.T) {
 		p = open()
 	}
 	_, err := p.Claim(firstPageID)
-	require.ErrorIs(t, err, engine.ErrConfig)
+	require.ErrorIs(t, err, base.ErrConfig)
 }
 
 // If its list of removed groups is damaged, a host still runs its groups, but refuses new ones.

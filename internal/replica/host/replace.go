@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/base"
 )
 
 // replacedTogether limits how many groups get their new members at the same time.
@@ -48,12 +48,12 @@ func (h *Host) toChange() (members []*Member, stopped []error, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closing {
-		return nil, nil, engine.ErrClosed
+		return nil, nil, base.ErrClosed
 	}
 	for _, id := range groups {
 		if m, why := h.groups[id], h.endings[id]; m != nil {
 			members = append(members, m)
-		} else if !errors.Is(why, engine.ErrRemoved) {
+		} else if !errors.Is(why, base.ErrRemoved) {
 			stopped = append(stopped, fmt.Errorf("group %d does not run on this host (%s); start the group, or call "+
 				"Remove if the group is no longer needed", id, whyStopped(why)))
 		}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/replica/restore"
@@ -29,10 +30,10 @@ func (m *Member) Restore(ctx context.Context, r io.Reader, scratch AnyMachine) e
 	}
 	if oserr.NoRoom(err) {
 		err = fmt.Errorf("%w: a restore needs free disk space of three times the state's size "+
-			"on this member: %w", engine.ErrFull, err)
+			"on this member: %w", base.ErrFull, err)
 	}
 	if err != nil {
-		return engine.NoEffect(cmp.Or(m.whyStopped(ctx), err))
+		return base.NoEffect(cmp.Or(m.whyStopped(ctx), err))
 	}
 	ctx = context.WithValue(ctx, slackKey{}, 4*took.Truncate(time.Second))
 	m.restoring.Add(1)
@@ -154,7 +155,7 @@ func (m *Member) sendLastPiece(ctx context.Context, p wire.Piece) error {
 	if err == nil {
 		return c.Err
 	}
-	if view, _ := m.now(); view.Leads.Restored != p.ID || !errors.Is(err, engine.ErrDeposed) {
+	if view, _ := m.now(); view.Leads.Restored != p.ID || !errors.Is(err, base.ErrDeposed) {
 		return err
 	}
 	// This very restore has ended ctx, which is one of Leading. Only its deadline still counts.
@@ -166,6 +167,6 @@ func (m *Member) sendLastPiece(ctx context.Context, p wire.Piece) error {
 	case <-c.Done:
 		return c.Err
 	case <-late:
-		return engine.UnknownOutcome(&waitError{cause: context.DeadlineExceeded, why: m.explain()})
+		return base.UnknownOutcome(&waitError{cause: context.DeadlineExceeded, why: m.explain()})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/sys/notify"
@@ -210,7 +211,7 @@ func (r *Runner) discard(t *engine.Task) error {
 		r.event(func(e *engine.Engine) { e.Digested(g, digest, unusedSum, why) })
 	}
 	if info := t.Save; info != nil {
-		r.event(func(e *engine.Engine) { e.Saved(g, info, engine.ErrReplaced) })
+		r.event(func(e *engine.Engine) { e.Saved(g, info, base.ErrReplaced) })
 	}
 	return nil
 }

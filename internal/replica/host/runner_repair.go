@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/restore"
 	"github.com/raft/raft/internal/sys/oserr"
@@ -14,7 +15,7 @@ import (
 // This file replaces a damaged state by a good snapshot. If any step fails, the next attempt repeats them all.
 
 // mend replaces a damaged state by the durable snapshot of another member.
-func (r *Runner) mend(info *engine.SnapshotInfo) error {
+func (r *Runner) mend(info *base.SnapshotInfo) error {
 	d := r.damage.Load()
 	if err := r.repair(d, info); err != nil {
 		return err
@@ -27,7 +28,7 @@ func (r *Runner) mend(info *engine.SnapshotInfo) error {
 func (r *Runner) mendLate(d *damage, task *engine.Resumption) error {
 	info := task.From
 	if err := checkReplay(task.Log, info, task.Last); err != nil {
-		return r.failRestore(d, info, engine.AsDataLoss(err))
+		return r.failRestore(d, info, base.AsDataLoss(err))
 	}
 	r.gate.expectRestore()
 	if err := r.repair(d, info); err != nil {
@@ -51,7 +52,7 @@ func (r *Runner) mendLate(d *damage, task *engine.Resumption) error {
 }
 
 // checkReplay returns an error unless a snapshot and the commands after it give the state at the index last.
-func checkReplay(log *raftlog.Group, from *engine.SnapshotInfo, last uint64) error {
+func checkReplay(log *raftlog.Group, from *base.SnapshotInfo, last uint64) error {
 	if term, err := log.Term(from.Index); err != nil || term != from.Term {
 		return errors.Join(errors.New("the log does not continue the snapshot"), err)
 	}
@@ -67,7 +68,7 @@ func checkReplay(log *raftlog.Group, from *engine.SnapshotInfo, last uint64) err
 }
 
 // repair makes a snapshot the durable state of the machine.
-func (r *Runner) repair(d *damage, info *engine.SnapshotInfo) error {
+func (r *Runner) repair(d *damage, info *base.SnapshotInfo) error {
 	if err := r.beginRepair(d, info); err != nil {
 		r.gate.restored()
 		return err
@@ -79,11 +80,11 @@ func (r *Runner) repair(d *damage, info *engine.SnapshotInfo) error {
 }
 
 // beginRepair lets each start restore the snapshot.
-func (r *Runner) beginRepair(d *damage, info *engine.SnapshotInfo) error {
+func (r *Runner) beginRepair(d *damage, info *base.SnapshotInfo) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	// The older snapshots may hold the damage. After a failure, the engine's own attempt follows.
-	_ = errors.Join(r.files.KeepOnly([]*engine.SnapshotInfo{info}), r.files.FS().SyncDir(r.files.Path()))
+	_ = errors.Join(r.files.KeepOnly([]*base.SnapshotInfo{info}), r.files.FS().SyncDir(r.files.Path()))
 	err := r.marks.set(markMending, markDamaged, d.Cause)
 	d.stored = d.stored || err == nil
 	d.leftovers = nil
@@ -117,13 +118,13 @@ func mayPass(err error) bool {
 
 // failRestore handles an error from the restore of a snapshot. It begins a new period of damage, or returns the error
 // with which the member ends. The file stays, unless its own bytes are wrong.
-func (r *Runner) failRestore(before *damage, info *engine.SnapshotInfo, err error) error {
+func (r *Runner) failRestore(before *damage, info *base.SnapshotInfo, err error) error {
 	d := r.newDamage(err)
 	d.Resumable = false
 	switch {
 	case errors.Is(err, r.stopped()):
 		return err
-	case errors.Is(err, engine.ErrSnapshotDamaged) && isLoss(err):
+	case errors.Is(err, base.ErrSnapshotCorrupt) && isLoss(err):
 		d.leftovers = []string{r.files.Name(info.Index, info.Term)}
 	case isLoss(err): // the cause may be the machine's disk, or the member that has written the snapshot
 		d.Unrestored, d.Rejected = info, true
@@ -142,7 +143,7 @@ func (r *Runner) failRestore(before *damage, info *engine.SnapshotInfo, err erro
 }
 
 // skipRestore keeps a snapshot whose task the runner discards.
-func (r *Runner) skipRestore(info *engine.SnapshotInfo) {
+func (r *Runner) skipRestore(info *base.SnapshotInfo) {
 	r.markGood(info)
 	r.mu.Lock() // so that the engine learns of the damage first
 	defer r.mu.Unlock()
@@ -150,7 +151,7 @@ func (r *Runner) skipRestore(info *engine.SnapshotInfo) {
 }
 
 // markGood lets the next start tell a snapshot from those that may hold the damage.
-func (r *Runner) markGood(info *engine.SnapshotInfo) {
+func (r *Runner) markGood(info *base.SnapshotInfo) {
 	if err := r.files.MarkGood(info); err != nil {
 		r.group.Logger().Warn("failed to record on disk that a snapshot is intact; after a restart, the repair may "+
 			"need a new one", "index", info.Index, "err", err)

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/replica/restore"
@@ -16,7 +17,7 @@ import (
 )
 
 // restore replaces the state, as soon as all jobs have ended. Submit has interrupted them.
-func (r *Runner) restore(info *engine.SnapshotInfo) error {
+func (r *Runner) restore(info *base.SnapshotInfo) error {
 	defer r.gate.restored()
 	r.awaitJobs()
 	if err := r.stopped(); err != nil {
@@ -38,7 +39,7 @@ func (r *Runner) restore(info *engine.SnapshotInfo) error {
 }
 
 // restoreFile replaces the machine's state by that of a snapshot. It gives up as soon as `stopped` returns an error.
-func (r *Runner) restoreFile(stopped func() error, info *engine.SnapshotInfo) error {
+func (r *Runner) restoreFile(stopped func() error, info *base.SnapshotInfo) error {
 	restored := false
 	err := replaceState(r.machine, info.Index, info.Term, func() error {
 		err := r.files.Restore(stopped, info, func(state io.Reader) error { return private.Wrap(r.machine.Restore(state)) })
@@ -65,7 +66,7 @@ func (r *Runner) awaitJobs() {
 }
 
 // save takes a snapshot, and writes it in the background while more commands are applied.
-func (r *Runner) save(g *engine.Group, info *engine.SnapshotInfo) {
+func (r *Runner) save(g *engine.Group, info *base.SnapshotInfo) {
 	j, err := r.gate.beginJob()
 	if err == nil {
 		if begun := r.savePinned(g, j, info); begun {
@@ -134,7 +135,7 @@ func (r *Runner) digest(g *engine.Group, d *engine.Digest) {
 			}))
 		}
 		j.end(err)
-		if d.Attempt != 0 && errors.Is(r.stopped(), engine.ErrClosed) {
+		if d.Attempt != 0 && errors.Is(r.stopped(), base.ErrClosed) {
 			r.clearAttempt() // the process has survived the digest, so the next start may repeat it
 		}
 		hash.Write(make([]byte, digestPadding))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 )
 
@@ -21,9 +22,6 @@ import (
 // markResynced says so in advance. A start that finds that mark without such a snapshot treats the state as corrupt.
 //
 // The member goes on serving meanwhile, because a full disk may strike all members at once.
-
-// ErrSafeToRetry is replica.ErrSafeToRetry.
-var ErrSafeToRetry = errors.New("replica: the state machine has lost no write")
 
 // unsynced describes the failure after which the machine's files may lack commits.
 type unsynced struct {
@@ -54,7 +52,7 @@ func (r *Runner) readUnsynced() error {
 
 // noteFailedWrite is called with each result of Sync and Commit, and returns it. Damage has its own mark.
 func (r *Runner) noteFailedWrite(err error) error {
-	if err == nil || isLoss(err) || errors.Is(err, ErrSafeToRetry) {
+	if err == nil || isLoss(err) || errors.Is(err, base.ErrSafeToRetry) {
 		return err
 	}
 	if first := r.disk.unsynced.CompareAndSwap(nil, &unsynced{cause: err}); first && r.event != nil {
@@ -109,7 +107,7 @@ func (r *Runner) syncFiles() error {
 }
 
 // sync returns nil if a restart needs no entries before a snapshot, once that has its name.
-func (r *Runner) sync(info *engine.SnapshotInfo) error {
+func (r *Runner) sync(info *base.SnapshotInfo) error {
 	if err := r.Damage(); err != nil || r.disk == nil {
 		return err
 	}
@@ -142,11 +140,11 @@ func (r *Runner) resync(u *unsynced) error {
 	return nil
 }
 
-var errNoRewrite = engine.AsDataLoss(fmt.Errorf("%w or missing, and the state machine's files may lack commits, because its "+
-	"Sync or Commit has failed (if you know that they are complete, delete replica.unsynced-* in the data directory)", engine.ErrSnapshotDamaged))
+var errNoRewrite = base.AsDataLoss(fmt.Errorf("%w or missing, and the state machine's files may lack commits, because its "+
+	"Sync or Commit has failed (if you know that they are complete, delete replica.unsynced-* in the data directory)", base.ErrSnapshotCorrupt))
 
 // lacksRewrite reports whether the machine's files may hide dropped data, and no snapshot can replace them.
-func (r *Runner) lacksRewrite(usable []*engine.SnapshotInfo) bool {
+func (r *Runner) lacksRewrite(usable []*base.SnapshotInfo) bool {
 	u := r.unsynced()
 	return u != nil && u.resynced.Load() && newestIfWhole(usable) == nil
 }

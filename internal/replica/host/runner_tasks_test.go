@@ -10,8 +10,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
@@ -60,7 +61,7 @@ func TestCallsOfInterruptedTask(t *testing.T) {
 		second   func(*Runner) // runs in Apply of the second command
 		answered int
 	}{
-		"the member ends": {func(r *Runner) { r.stop(engine.ErrClosed) }, 2},
+		"the member ends": {func(r *Runner) { r.stop(base.ErrClosed) }, 2},
 		"Apply panics":    {func(*Runner) { panic("broken") }, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -215,7 +216,7 @@ func TestSnapshotFailureStopsNothing(t *testing.T) {
 	} {
 		files := testFiles(t)
 		r := connected(typed(&snapshottingSum{snapshot: snapshot}), files)
-		r.perform(engine.Task{Save: &engine.SnapshotInfo{Index: 3, Members: &belonging.Membership{}}})
+		r.perform(engine.Task{Save: &base.SnapshotInfo{Index: 3, Members: &membership.Membership{}}})
 		r.wait()
 		assert.NoError(t, r.err, name)
 		assert.Equal(t, 1, r.events, name)
@@ -306,7 +307,7 @@ func TestSnapshotThatIgnoresItsInterruptionGetsNoFile(t *testing.T) {
 		r := connected(typed(&snapshottingSum{snapshot: func() (func(io.Writer) error, error) {
 			return func(w io.Writer) error { <-proceed; _, _ = w.Write([]byte("state")); return nil }, nil
 		}}), files)
-		r.perform(engine.Task{Save: &engine.SnapshotInfo{Index: 3, Members: &belonging.Membership{}}})
+		r.perform(engine.Task{Save: &base.SnapshotInfo{Index: 3, Members: &membership.Membership{}}})
 		require.True(t, r.Submit(engine.Task{Restore: saveAt(t, files, 9, false)}))
 		close(proceed)
 		r.Run()

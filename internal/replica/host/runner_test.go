@@ -9,8 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/replica/wire"
@@ -55,9 +56,9 @@ func testFiles(t *testing.T) *snapshot.Dir {
 }
 
 // saveAt writes a snapshot whose state is a sum.
-func saveAt(t *testing.T, files *snapshot.Dir, index uint64, stateless bool) *engine.SnapshotInfo {
+func saveAt(t *testing.T, files *snapshot.Dir, index uint64, stateless bool) *base.SnapshotInfo {
 	write, _ := (&sum{}).Snapshot()
-	info, err := files.Save(&engine.SnapshotInfo{Index: index, Term: 1, Members: &belonging.Membership{}, Stateless: stateless}, write)
+	info, err := files.Save(&base.SnapshotInfo{Index: index, Term: 1, Members: &membership.Membership{}, Stateless: stateless}, write)
 	require.NoError(t, err)
 	return info
 }
@@ -99,11 +100,11 @@ func TestMachineOnDiskCannotBecomeOneInMemory(t *testing.T) {
 	require.NoError(t, b.Save(log.Group(0), nil, []*raftpb.Entry{{Index: 1, Term: 1}}, nil))
 	require.NoError(t, log.Write(&b))
 	files := testFiles(t)
-	kept := []*engine.SnapshotInfo{saveAt(t, files, 1, true)}
+	kept := []*base.SnapshotInfo{saveAt(t, files, 1, true)}
 	_, err = newRunner(typed(&diskSum{index: 1}), files).begin(t.Context(), kept, log.Group(0))
 	require.NoError(t, err)
 	_, err = newRunner(typed(&sum{}), files).begin(t.Context(), kept, log.Group(0))
-	require.ErrorIs(t, err, engine.ErrConfig)
+	require.ErrorIs(t, err, base.ErrConfig)
 }
 
 // A machine that a crash has set back must get all entries after its state, even if there is a
@@ -115,7 +116,7 @@ func TestMachineOnDiskSkipsSnapshotsAheadOfIt(t *testing.T) {
 	require.NoError(t, b.Save(log.Group(0), nil, []*raftpb.Entry{{Index: 1, Term: 1}, {Index: 2, Term: 1}}, nil))
 	require.NoError(t, log.Write(&b))
 	files := testFiles(t)
-	usable := []*engine.SnapshotInfo{saveAt(t, files, 1, true), saveAt(t, files, 2, true)}
+	usable := []*base.SnapshotInfo{saveAt(t, files, 1, true), saveAt(t, files, 2, true)}
 	kept, err := newRunner(typed(&diskSum{index: 1}), files).begin(t.Context(), usable, log.Group(0))
 	require.NoError(t, err)
 	require.Equal(t, usable[:1], kept)
@@ -143,7 +144,7 @@ func TestReadAfterFailedCommit(t *testing.T) {
 // is not compacted, and the member goes on.
 func TestSnapshotSyncPanicStopsNothing(t *testing.T) {
 	files := testFiles(t)
-	info := &engine.SnapshotInfo{Index: 3, Members: &belonging.Membership{}, Stateless: true}
+	info := &base.SnapshotInfo{Index: 3, Members: &membership.Membership{}, Stateless: true}
 	r, events := perform(t, typed(&unsyncedSum{}), files, engine.Task{Save: info})
 	require.NoError(t, r.err)
 	require.Equal(t, 2, events, "the engine learns of the failed Sync, and of the failed snapshot")
@@ -174,10 +175,10 @@ func TestMachineOnDiskBehindTheLogNeedsSnapshotWithState(t *testing.T) {
 	require.NoError(t, log.Write(&compact))
 	files, machine := testFiles(t), &diskSum{}
 	whole, stateless := saveAt(t, files, 1, false), saveAt(t, files, 2, true)
-	_, err = newRunner(typed(machine), files).begin(t.Context(), []*engine.SnapshotInfo{stateless}, log.Group(0))
+	_, err = newRunner(typed(machine), files).begin(t.Context(), []*base.SnapshotInfo{stateless}, log.Group(0))
 	require.ErrorContains(t, err, "the log begins at 2")
-	kept, err := newRunner(typed(machine), files).begin(t.Context(), []*engine.SnapshotInfo{whole, stateless}, log.Group(0))
+	kept, err := newRunner(typed(machine), files).begin(t.Context(), []*base.SnapshotInfo{whole, stateless}, log.Group(0))
 	require.NoError(t, err)
-	require.Equal(t, []*engine.SnapshotInfo{whole}, kept)
+	require.Equal(t, []*base.SnapshotInfo{whole}, kept)
 	require.EqualValues(t, 1, machine.index)
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/phrase"
 	"github.com/raft/raft/internal/replica/private"
@@ -54,7 +55,7 @@ func whyStopped(err error) string {
 	switch {
 	case err == nil:
 		return phrase.NotStarted
-	case errors.Is(err, engine.ErrClosed):
+	case errors.Is(err, base.ErrClosed):
 		return phrase.Closed
 	default:
 		return err.Error()
@@ -75,9 +76,9 @@ func (h *Host) noteEnd(g *engine.Group, err error) {
 	h.endings[g.ID()] = err
 	level := slog.LevelError
 	switch {
-	case errors.Is(err, engine.ErrClosed):
+	case errors.Is(err, base.ErrClosed):
 		return
-	case errors.Is(err, engine.ErrRemoved):
+	case errors.Is(err, base.ErrRemoved):
 		level = slog.LevelInfo
 	}
 	g.Logger().Log(h.ctx, level, "the member has stopped", "err", err)

@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/comparison"
 	"github.com/raft/raft/internal/replica/disk"
-	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/raftlog"
 )
@@ -39,7 +39,7 @@ func ReadStored(dir string, f func(*Stored) error) (err error) {
 	files := disk.ForReading(dir)
 	names, err := files.List(dir)
 	if err != nil {
-		return fmt.Errorf("%w: the member's data directory cannot be read: %w", engine.ErrConfig, err)
+		return fmt.Errorf("%w: the member's data directory cannot be read: %w", base.ErrConfig, err)
 	}
 	me, unknown := readIdentity(files, dir)
 	if unknown != nil {
@@ -60,7 +60,7 @@ func ReadStored(dir string, f func(*Stored) error) (err error) {
 		return err
 	}
 	if slices.ContainsFunc(log.Groups(), func(id uint64) bool { return id != 0 && !IsPage(id) }) {
-		return fmt.Errorf("%w: %s is the data directory of a multi-group Host, not of a single member", engine.ErrConfig, dir)
+		return fmt.Errorf("%w: %s is the data directory of a multi-group Host, not of a single member", base.ErrConfig, dir)
 	}
 	s := &Stored{me: me, damage: damage, log: log.Group(0), files: snapshot.DirAt(files, snapshot.Path(dir, 0), 0)}
 	if s.first, err = s.log.FirstIndex(); err != nil {
@@ -73,7 +73,7 @@ func ReadStored(dir string, f func(*Stored) error) (err error) {
 		return damage.cause
 	}
 	if s.last == 0 {
-		return fmt.Errorf("%w: the member in %s has never received data from a cluster: choose another member", engine.ErrConfig, dir)
+		return fmt.Errorf("%w: the member in %s has never received data from a cluster: choose another member", base.ErrConfig, dir)
 	}
 	return f(s)
 }
@@ -92,5 +92,5 @@ func explainNoMember(files raftlog.FS, dir string, names []string) error {
 			break
 		}
 	}
-	return fmt.Errorf("%w: %s is not the directory of a member, because %s: %s", engine.ErrConfig, dir, cause, remedy)
+	return fmt.Errorf("%w: %s is not the directory of a member, because %s: %s", base.ErrConfig, dir, cause, remedy)
 }

@@ -8,8 +8,9 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/restore"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/internal/sys/fileread"
@@ -28,7 +29,7 @@ type Replay struct {
 func (s *Stored) Replay(r Replay) error {
 	s.reached = r.Applied
 	usable, err := s.files.Usable(slog.New(slog.DiscardHandler), s.log)
-	lost := errors.Is(err, engine.ErrSnapshotDamaged) || errors.Is(err, fileread.ErrFailed)
+	lost := errors.Is(err, base.ErrSnapshotCorrupt) || errors.Is(err, fileread.ErrFailed)
 	if needless := lost && r.Applied+1 >= s.first; err != nil && !needless {
 		return err
 	}
@@ -52,7 +53,7 @@ func (s *Stored) Replay(r Replay) error {
 		break
 	}
 	if r.Applied+1 < s.first {
-		return engine.AsDataLoss(fmt.Errorf("replica: the stored state includes the log up to index %d, but the log "+
+		return base.AsDataLoss(fmt.Errorf("replica: the stored state includes the log up to index %d, but the log "+
 			"begins at %d, so the entries in between are missing: put the state machine's latest data back, or choose "+
 			"another member", r.Applied, s.first))
 	}
@@ -68,12 +69,12 @@ func (s *Stored) Replay(r Replay) error {
 }
 
 // walk passes the entries after r.Applied, up to the first one that is lost or undecided.
-func (s *Stored) walk(r Replay, usable []*engine.SnapshotInfo) error {
+func (s *Stored) walk(r Replay, usable []*base.SnapshotInfo) error {
 	// Begin at a snapshot: it names the members, and never lies between the pieces of a restore.
 	w := &logWalk{Replay: r, self: s.me.Get().ID, log: s.log}
 	next := s.first
 	if s.first == 1 {
-		w.members = &belonging.Membership{}
+		w.members = &membership.Membership{}
 	}
 	for _, info := range usable {
 		if info.Index <= r.Applied {
@@ -115,7 +116,7 @@ type logWalk struct {
 	Replay
 	self    uint64 // 0 if the identity is lost
 	log     *raftlog.Group
-	members *belonging.Membership     // nil if their snapshot is lost
+	members *membership.Membership    // nil if their snapshot is lost
 	pieces  restore.Assembler[uint64] // remembers the index before the first piece
 	// skipped is the damage of entries that the state includes. They may have changed the members, or begun a restore.
 	skipped       error

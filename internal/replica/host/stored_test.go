@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftpb"
@@ -40,8 +40,8 @@ func TestMalformedDirectoryIsRefused(t *testing.T) {
 
 func TestReplayStopsAtDoubtfulEntries(t *testing.T) {
 	lost := errors.New("a damaged frame")
-	alone := &belonging.Membership{Conf: &raftpb.ConfState{Voters: []uint64{1}}}
-	joint := &belonging.Membership{Conf: &raftpb.ConfState{Voters: []uint64{1}, VotersOutgoing: []uint64{1, 2}}}
+	alone := &membership.Membership{Conf: &raftpb.ConfState{Voters: []uint64{1}}}
+	joint := &membership.Membership{Conf: &raftpb.ConfState{Voters: []uint64{1}, VotersOutgoing: []uint64{1, 2}}}
 	lastPiece := wire.Piece{ID: 1, Number: 1, Last: true}.Encode()
 	for name, tt := range map[string]struct {
 		walk logWalk

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 )
 
@@ -205,12 +206,12 @@ func (m *Member) Submit(ctx context.Context, s *Submission, data []byte, result 
 		m.submitted.CompareAndSwap(nil, &submitted{})
 	}
 	if err := m.enter(ctx, c); err != nil {
-		s.End(engine.NoEffect(err))
+		s.End(base.NoEffect(err))
 		return
 	}
 	if !m.submitted.Load().enter(s) {
 		m.slots.Leave()
-		s.End(engine.NoEffect(m.whyNoRoom(ctx, fmt.Sprint(mostSubmitted>>20, " MiB of commands"))))
+		s.End(base.NoEffect(m.whyNoRoom(ctx, fmt.Sprint(mostSubmitted>>20, " MiB of commands"))))
 		return
 	}
 	if !m.worker.Call(m.group, c) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
@@ -36,7 +37,7 @@ type syncedHost struct {
 	t    *testing.T
 	fs   *memfs.FS
 	log  *raftlog.Log
-	info *engine.SnapshotInfo
+	info *base.SnapshotInfo
 }
 
 func newSyncedHost(t *testing.T, files *memfs.FS) *syncedHost {
@@ -118,7 +119,7 @@ func TestSyncs(t *testing.T) {
 		"a repair drops older snapshots before the mark of damage": {
 			has: "replica.damaged-0",
 			do: func(h *syncedHost) error {
-				return h.beginRepair(h.newDamage(cause), &engine.SnapshotInfo{Index: 2, Term: 1})
+				return h.beginRepair(h.newDamage(cause), &base.SnapshotInfo{Index: 2, Term: 1})
 			},
 			steps: "remove s/*.snap, sync directory s?, rename replica.damaged-0, write replica.mending-0, sync replica.mending-0?, sync directory .",
 		},

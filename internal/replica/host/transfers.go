@@ -7,6 +7,7 @@ import (
 	"net"
 	"sync"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/wire"
@@ -46,8 +47,8 @@ func (h *Host) fetch(w *Worker, e engine.FetchSnapshot) {
 			}
 			size = answer.Snapshot.Size
 			if h.log.Full() != nil && h.lacksRoomFor(r, size) { // votes and other groups need what is left
-				cancel(engine.ErrFull)
-				return nil, nil, errors.Join(engine.ErrFull, conn.Close())
+				cancel(base.ErrFull)
+				return nil, nil, errors.Join(base.ErrFull, conn.Close())
 			}
 			return conn, answer, nil
 		}
@@ -63,7 +64,7 @@ func (h *Host) fetch(w *Worker, e engine.FetchSnapshot) {
 				err = errors.Join(err, r.files.RemoveParts())
 			}
 		}
-		w.Fetched(e, info, size, err, errors.Is(context.Cause(ctx), engine.ErrFull))
+		w.Fetched(e, info, size, err, errors.Is(context.Cause(ctx), base.ErrFull))
 	})
 }
 

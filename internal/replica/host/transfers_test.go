@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/raftlog"
@@ -32,7 +33,7 @@ func TestSnapshotTransferWaitsForTheOneItReplaces(t *testing.T) {
 		former := fetching{cancel: func() { stopped = true }, done: make(chan struct{})}
 		r.fetch = &former
 		h := &Host{Kernel: &Kernel{logger: quiet, log: log}, ctx: t.Context(), receiving: make(chan struct{}, 1)}
-		h.fetch(&Worker{closed: true}, engine.FetchSnapshot{Group: g, From: 2, Info: &engine.SnapshotInfo{Index: 9, Term: 3}})
+		h.fetch(&Worker{closed: true}, engine.FetchSnapshot{Group: g, From: 2, Info: &base.SnapshotInfo{Index: 9, Term: 3}})
 		synctest.Wait()
 		assert.True(t, stopped)
 		assert.Zero(t, fs.Ops())

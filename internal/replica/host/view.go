@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"sync/atomic"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 )
 
@@ -24,7 +25,7 @@ func (m *Member) now() (engine.View, <-chan struct{}) {
 func (m *Member) setView(v engine.View) {
 	if v.Leads != m.view.Leads {
 		for _, c := range m.leading.contexts {
-			c.cancel(engine.ErrDeposed)
+			c.cancel(base.ErrDeposed)
 		}
 		m.leading.contexts = nil
 	}
@@ -77,14 +78,14 @@ func (m *Member) Leading(ctx context.Context) (context.Context, error) {
 	for ctx.Err() == nil {
 		view, changed := m.now()
 		if bound, ok := ctx.Value(m).(engine.Leadership); ok && bound != view.Leads {
-			return nil, engine.ErrDeposed // a new term would hide the one that ctx is bound to
+			return nil, base.ErrDeposed // a new term would hide the one that ctx is bound to
 		}
 		if view.Leads.Term != 0 {
 			read := &engine.Call{Kind: engine.CallRead, Leads: view.Leads, Done: make(chan struct{}, 1)}
 			if err := m.Do(ctx, read); err != nil {
 				return nil, err
 			}
-			if read.Err != nil && !errors.Is(read.Err, engine.ErrDeposed) {
+			if read.Err != nil && !errors.Is(read.Err, base.ErrDeposed) {
 				return nil, read.Err
 			}
 			if read.Err == nil {
@@ -141,7 +142,7 @@ func (m *Member) contextOf(parent context.Context, leads engine.Leadership) cont
 // bind binds a command or a change to the leadership that ctx stands for, if there is one. It fails if
 // ctx has ended with a leadership, which may be that of another member.
 func (m *Member) bind(ctx context.Context, c *engine.Call) error {
-	if err := m.whyEnded(ctx); err != nil && errors.Is(err, engine.ErrDeposed) {
+	if err := m.whyEnded(ctx); err != nil && errors.Is(err, base.ErrDeposed) {
 		return err
 	}
 	if c.Kind != engine.CallRead && m.leading.used.Load() {
@@ -154,10 +155,10 @@ func (m *Member) bind(ctx context.Context, c *engine.Call) error {
 // If this member has ended, too, it also matches the reason for that.
 func (m *Member) whyEnded(ctx context.Context) error {
 	err := ctx.Err()
-	if err == nil || !errors.Is(context.Cause(ctx), engine.ErrDeposed) {
+	if err == nil || !errors.Is(context.Cause(ctx), base.ErrDeposed) {
 		return err
 	}
-	err = fmt.Errorf("%w (%w)", engine.ErrDeposed, err)
+	err = fmt.Errorf("%w (%w)", base.ErrDeposed, err)
 	m.host.mu.Lock()
 	defer m.host.mu.Unlock()
 	if m.err != nil {

@@ -12,14 +12,14 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftpb"
 )
 
 // savedIn saves a snapshot of three blocks of state.
-func savedIn(t *testing.T, d *Dir, info engine.SnapshotInfo) *engine.SnapshotInfo {
+func savedIn(t *testing.T, d *Dir, info base.SnapshotInfo) *base.SnapshotInfo {
 	info.Members = testMembers
 	saved, err := d.Save(&info, writeBody(bytes.Repeat([]byte("x"), 3*snapshotBlock)))
 	require.NoError(t, err)
@@ -40,8 +40,8 @@ func TestSnapshotRestoreFails(t *testing.T) {
 		restore       func(io.Reader) error
 		stopped, want error
 	}{
-		"damage that the machine does not read": {damaged: true, restore: ignore, want: engine.ErrSnapshotDamaged},
-		"damage that the machine ignores": {damaged: true, want: engine.ErrSnapshotDamaged,
+		"damage that the machine does not read": {damaged: true, restore: ignore, want: base.ErrSnapshotCorrupt},
+		"damage that the machine ignores": {damaged: true, want: base.ErrSnapshotCorrupt,
 			restore: func(r io.Reader) error { _, _ = io.ReadAll(r); return nil }},
 		"an error of the machine after it has read all": {want: errSnapshotDisk,
 			restore: func(r io.Reader) error { _, _ = io.ReadAll(r); return errSnapshotDisk }},
@@ -50,7 +50,7 @@ func TestSnapshotRestoreFails(t *testing.T) {
 	} {
 		fs := memfs.New()
 		d := DirAt(fs, "snapshots", 7)
-		info := savedIn(t, d, engine.SnapshotInfo{Index: 9, Term: 3})
+		info := savedIn(t, d, base.SnapshotInfo{Index: 9, Term: 3})
 		if tt.damaged {
 			fs.Flip(d.Name(9, 3), info.Size-100, 1)
 		}
@@ -61,20 +61,20 @@ func TestSnapshotRestoreFails(t *testing.T) {
 func TestSnapshotOtherThanWantedIsDeleted(t *testing.T) {
 	for name, tt := range map[string]struct {
 		group uint64
-		info  engine.SnapshotInfo
+		info  base.SnapshotInfo
 	}{
-		"another group": {8, engine.SnapshotInfo{Index: 9, Term: 3}},
-		"another index": {7, engine.SnapshotInfo{Index: 8, Term: 3}},
-		"another term":  {7, engine.SnapshotInfo{Index: 9, Term: 2}},
-		"no state":      {7, engine.SnapshotInfo{Index: 9, Term: 3, Stateless: true}},
+		"another group": {8, base.SnapshotInfo{Index: 9, Term: 3}},
+		"another index": {7, base.SnapshotInfo{Index: 8, Term: 3}},
+		"another term":  {7, base.SnapshotInfo{Index: 9, Term: 2}},
+		"no state":      {7, base.SnapshotInfo{Index: 9, Term: 3, Stateless: true}},
 	} {
 		fs := memfs.New()
 		source, d := DirAt(fs, "source", tt.group), DirAt(fs, "snapshots", 7)
 		savedIn(t, source, tt.info)
 		partial := d.Name(9, 3) + PartialSuffix
 		require.NoError(t, fs.Rename(source.Name(tt.info.Index, tt.info.Term), partial))
-		_, err := d.Accept(partial, &engine.SnapshotInfo{Index: 9, Term: 3})
-		require.ErrorIs(t, err, engine.ErrSnapshotDamaged, name)
+		_, err := d.Accept(partial, &base.SnapshotInfo{Index: 9, Term: 3})
+		require.ErrorIs(t, err, base.ErrSnapshotCorrupt, name)
 		requireFiles(t, d)
 	}
 }
@@ -83,14 +83,14 @@ func TestSnapshotOtherThanWantedIsDeleted(t *testing.T) {
 func TestSnapshotUnfinishedFileIsRemovedAtRestart(t *testing.T) {
 	fs := memfs.New()
 	d := DirAt(fs, "snapshots", 7)
-	newest := savedIn(t, d, engine.SnapshotInfo{Index: 9, Term: 3})
+	newest := savedIn(t, d, base.SnapshotInfo{Index: 9, Term: 3})
 	unfinished, oldPart, newPart := d.Name(5, 3)+unfinishedSuffix, d.Name(6, 3)+PartialSuffix, d.Name(12, 3)+PartialSuffix
 	for _, name := range []string{unfinished, oldPart, newPart} {
 		_, err := fs.Open(name, true)
 		require.NoError(t, err)
 	}
 	require.NoError(t, d.KeepOnly(nil))
-	require.NoError(t, d.KeepOnly([]*engine.SnapshotInfo{newest}))
+	require.NoError(t, d.KeepOnly([]*base.SnapshotInfo{newest}))
 	requireFiles(t, d, unfinished, d.Name(9, 3), newPart)
 	d, err := OpenDir(fs, "snapshots", 7)
 	require.NoError(t, err)
@@ -100,7 +100,7 @@ func TestSnapshotUnfinishedFileIsRemovedAtRestart(t *testing.T) {
 func TestSnapshotAttributesOfMacOSAreIgnored(t *testing.T) {
 	fs := memfs.New()
 	d := DirAt(fs, "snapshots", 7)
-	savedIn(t, d, engine.SnapshotInfo{Index: 9, Term: 3})
+	savedIn(t, d, base.SnapshotInfo{Index: 9, Term: 3})
 	empty := d.Name(12, 3)
 	for _, name := range []string{filepath.Join("snapshots", "._"+filepath.Base(d.Name(9, 3))), empty} {
 		_, err := fs.Open(name, true)
@@ -126,7 +126,7 @@ func TestSnapshotIsSavedOnlyIfEveryOperationSucceeds(t *testing.T) {
 			return nil
 		}
 		d := DirAt(fs, Path("data", 7), 7)
-		info := engine.SnapshotInfo{Index: 9, Term: 3, Members: testMembers}
+		info := base.SnapshotInfo{Index: 9, Term: 3, Members: testMembers}
 		if _, err := d.Save(&info, writeBody([]byte("state"))); fs.Ops() < failing {
 			require.NoError(t, err)
 			return
@@ -145,15 +145,15 @@ func TestSnapshotIsSavedOnlyIfEveryOperationSucceeds(t *testing.T) {
 func TestSnapshotsThatFitTheLog(t *testing.T) {
 	for name, tt := range map[string]struct {
 		compacted uint64
-		saved     []engine.SnapshotInfo
+		saved     []base.SnapshotInfo
 		usable    []uint64
 	}{
 		"none, and the whole log": {},
 		"none, and a cut log":     {compacted: 1},
-		"the oldest first":        {2, []engine.SnapshotInfo{{Index: 2, Term: 3}, {Index: 4, Term: 3}}, []uint64{2, 4}},
-		"before the log":          {2, []engine.SnapshotInfo{{Index: 1, Term: 3}}, nil},
-		"after the log":           {0, []engine.SnapshotInfo{{Index: 5, Term: 3}}, nil},
-		"of another term":         {0, []engine.SnapshotInfo{{Index: 4, Term: 4}}, nil},
+		"the oldest first":        {2, []base.SnapshotInfo{{Index: 2, Term: 3}, {Index: 4, Term: 3}}, []uint64{2, 4}},
+		"before the log":          {2, []base.SnapshotInfo{{Index: 1, Term: 3}}, nil},
+		"after the log":           {0, []base.SnapshotInfo{{Index: 5, Term: 3}}, nil},
+		"of another term":         {0, []base.SnapshotInfo{{Index: 4, Term: 4}}, nil},
 	} {
 		fs := memfs.New()
 		log, err := raftlog.Open("log", raftlog.Options{FS: fs, Synchronous: true})
@@ -215,7 +215,7 @@ func TestSnapshotFilesAreClosed(t *testing.T) {
 	fs := &countingFS{FS: memfs.New()}
 	t.Cleanup(func() { assert.Zero(t, fs.open.Load()) }) // runs after the senders have ended
 	source, d := DirAt(fs, "source", 7), DirAt(fs, "snapshots", 7)
-	info := savedIn(t, source, engine.SnapshotInfo{Index: 9, Term: 3})
+	info := savedIn(t, source, base.SnapshotInfo{Index: 9, Term: 3})
 	_, err := d.Save(info, func(io.Writer) error { return errSnapshotDisk })
 	require.Error(t, err)
 

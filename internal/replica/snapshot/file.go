@@ -12,8 +12,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/raft/raft/internal/replica/belonging"
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/base"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -56,12 +56,12 @@ type snapshotHeader struct {
 	Diverged bool      `json:",omitempty"`
 }
 
-func (h *snapshotHeader) info(size int64) (*engine.SnapshotInfo, error) {
+func (h *snapshotHeader) info(size int64) (*base.SnapshotInfo, error) {
 	conf := &raftpb.ConfState{}
 	if err := proto.Unmarshal(h.Configuration, conf); err != nil {
-		return nil, fmt.Errorf("%w: cannot decode its membership configuration: %w", engine.ErrSnapshotDamaged, err)
+		return nil, fmt.Errorf("%w: cannot decode its membership configuration: %w", base.ErrSnapshotCorrupt, err)
 	}
-	members := &belonging.Membership{
+	members := &membership.Membership{
 		Conf:       conf,
 		Addresses:  h.Addresses,
 		Removed:    h.Removed,
@@ -70,10 +70,10 @@ func (h *snapshotHeader) info(size int64) (*engine.SnapshotInfo, error) {
 		Stays:      h.Stays,
 		Dirs:       h.Dirs,
 	}
-	return &engine.SnapshotInfo{Index: h.Index, Term: h.Term, Members: members, Size: size, Stateless: h.Stateless}, nil
+	return &base.SnapshotInfo{Index: h.Index, Term: h.Term, Members: members, Size: size, Stateless: h.Stateless}, nil
 }
 
-func newSnapshotHeader(group uint64, info *engine.SnapshotInfo, source string) (*snapshotHeader, error) {
+func newSnapshotHeader(group uint64, info *base.SnapshotInfo, source string) (*snapshotHeader, error) {
 	conf, err := proto.Marshal(info.Members.Conf)
 	if err != nil {
 		return nil, fmt.Errorf("replica: encoding the configuration of a snapshot: %w", err)
@@ -164,7 +164,7 @@ type snapshotReader struct {
 }
 
 func newSnapshotReader(r io.Reader) (*snapshotReader, error) {
-	return newReader(r, snapshotMagic, engine.ErrSnapshotDamaged)
+	return newReader(r, snapshotMagic, base.ErrSnapshotCorrupt)
 }
 
 // newReader reads the header of a snapshot file or of a backup.

@@ -11,14 +11,14 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/replica/belonging"
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/base"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftpb"
 )
 
-var testMembers = &belonging.Membership{
+var testMembers = &membership.Membership{
 	Conf:      &raftpb.ConfState{Voters: []uint64{1, 2}},
 	Addresses: map[uint64]string{1: "127.0.0.1:1", 2: "127.0.0.1:2"},
 	Removed:   map[uint64]string{3: "127.0.0.1:3"},
@@ -41,7 +41,7 @@ func TestSnapshotFileContent(t *testing.T) {
 	for _, size := range []int{0, 1, snapshotBlock - 1, snapshotBlock, snapshotBlock + 1, 5*snapshotBlock + 17} {
 		d := testDir(t)
 		body := bytes.Repeat([]byte("0123456789abcde"), size/15+1)[:size]
-		saved, err := d.Save(&engine.SnapshotInfo{Index: 5, Term: 2, Members: testMembers}, writeBody(body))
+		saved, err := d.Save(&base.SnapshotInfo{Index: 5, Term: 2, Members: testMembers}, writeBody(body))
 		require.NoError(t, err)
 		checked, err := d.check(d.Name(5, 2))
 		require.NoError(t, err)
@@ -63,7 +63,7 @@ func TestSnapshotFileContent(t *testing.T) {
 func TestSnapshotFileDamageIsDetected(t *testing.T) {
 	d := testDir(t)
 	body := bytes.Repeat([]byte("state"), snapshotBlock/4)
-	_, err := d.Save(&engine.SnapshotInfo{Index: 5, Term: 2, Members: testMembers}, writeBody(body))
+	_, err := d.Save(&base.SnapshotInfo{Index: 5, Term: 2, Members: testMembers}, writeBody(body))
 	require.NoError(t, err)
 	name := d.Name(5, 2)
 	whole, err := os.ReadFile(name)
@@ -71,7 +71,7 @@ func TestSnapshotFileDamageIsDetected(t *testing.T) {
 	damage := func(what string, at int, data []byte) {
 		require.NoError(t, os.WriteFile(name, data, 0o644))
 		_, err := d.check(name)
-		assert.ErrorIs(t, err, engine.ErrSnapshotDamaged, "%s at %d", what, at)
+		assert.ErrorIs(t, err, base.ErrSnapshotCorrupt, "%s at %d", what, at)
 	}
 	for at := range whole {
 		if at%997 == 0 || at >= len(whole)-20 {
@@ -88,7 +88,7 @@ func TestSnapshotFailureLeavesNoFile(t *testing.T) {
 		"error": func(io.Writer) error { return broken },
 		"panic": func(io.Writer) error { panic(broken) },
 	} {
-		_, err := d.Save(&engine.SnapshotInfo{Index: 5, Term: 2, Members: testMembers}, write)
+		_, err := d.Save(&base.SnapshotInfo{Index: 5, Term: 2, Members: testMembers}, write)
 		require.ErrorIs(t, err, broken, name)
 		left, err := os.ReadDir(d.path)
 		require.NoError(t, err)
@@ -98,13 +98,13 @@ func TestSnapshotFailureLeavesNoFile(t *testing.T) {
 
 func TestSnapshotRemovalKeepsNewerFiles(t *testing.T) {
 	d := testDir(t)
-	var infos []*engine.SnapshotInfo
+	var infos []*base.SnapshotInfo
 	for i := range uint64(5) {
-		info, err := d.Save(&engine.SnapshotInfo{Index: i + 1, Term: 1, Members: testMembers}, writeBody(nil))
+		info, err := d.Save(&base.SnapshotInfo{Index: i + 1, Term: 1, Members: testMembers}, writeBody(nil))
 		require.NoError(t, err)
 		infos = append(infos, info)
 	}
-	require.NoError(t, d.KeepOnly([]*engine.SnapshotInfo{infos[1], infos[3]}))
+	require.NoError(t, d.KeepOnly([]*base.SnapshotInfo{infos[1], infos[3]}))
 	names, err := d.List(Suffix)
 	require.NoError(t, err)
 	assert.Equal(t, []string{d.Name(2, 1), d.Name(4, 1), d.Name(5, 1)}, names, "snapshot 5 may be newer than the list of snapshots to keep")
@@ -118,7 +118,7 @@ func TestSnapshotAfterManyReplacedMembers(t *testing.T) {
 	for id := uint64(3); id < 5000; id++ {
 		members.Removed[id] = fmt.Sprintf("counters-%d.counters.default.svc.cluster.local:7000", id)
 	}
-	_, err := d.Save(&engine.SnapshotInfo{Index: 5, Term: 2, Members: &members}, writeBody([]byte("state")))
+	_, err := d.Save(&base.SnapshotInfo{Index: 5, Term: 2, Members: &members}, writeBody([]byte("state")))
 	require.NoError(t, err)
 	checked, err := d.check(d.Name(5, 2))
 	require.NoError(t, err)
@@ -132,7 +132,7 @@ func TestSnapshotIsNotSavedAfterFailedSync(t *testing.T) {
 		d, err := OpenDir(fs, "snapshots", 7)
 		require.NoError(t, err)
 		failOnce(fs, memfs.Sync, unfinishedSuffix)
-		_, err = d.Save(&engine.SnapshotInfo{Index: 5, Term: 2, Members: testMembers}, func(w io.Writer) error {
+		_, err = d.Save(&base.SnapshotInfo{Index: 5, Term: 2, Members: testMembers}, func(w io.Writer) error {
 			_, _ = w.Write(make([]byte, size))
 			return nil
 		})
@@ -149,7 +149,7 @@ func TestSnapshotFoundAtRestartIsDurable(t *testing.T) {
 	d, err := OpenDir(fs, "snapshots", 7)
 	require.NoError(t, err)
 	failOnce(fs, memfs.SyncDir, "snapshots")
-	_, err = d.Save(&engine.SnapshotInfo{Index: 5, Term: 2, Members: testMembers}, writeBody([]byte("state")))
+	_, err = d.Save(&base.SnapshotInfo{Index: 5, Term: 2, Members: testMembers}, writeBody([]byte("state")))
 	require.ErrorIs(t, err, errSnapshotDisk)
 	fs.Kill()
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/base"
 )
 
 // A member with a corrupt state distrusts its snapshots. An empty file beside a snapshot, whose name adds goodSuffix,
@@ -14,7 +14,7 @@ import (
 const goodSuffix = ".good"
 
 // MarkGood makes that file durable.
-func (d *Dir) MarkGood(info *engine.SnapshotInfo) error {
+func (d *Dir) MarkGood(info *base.SnapshotInfo) error {
 	f, err := d.create(d.Name(info.Index, info.Term) + goodSuffix)
 	if err != nil {
 		return err
@@ -26,7 +26,7 @@ func (d *Dir) MarkGood(info *engine.SnapshotInfo) error {
 }
 
 // NewestGood returns the newest intact snapshot that MarkGood has marked, or nil.
-func (d *Dir) NewestGood() (*engine.SnapshotInfo, error) {
+func (d *Dir) NewestGood() (*base.SnapshotInfo, error) {
 	names, err := d.List("")
 	for _, mark := range slices.Backward(names) {
 		name, isMark := strings.CutSuffix(mark, goodSuffix)
@@ -35,7 +35,7 @@ func (d *Dir) NewestGood() (*engine.SnapshotInfo, error) {
 		}
 		if info, err := d.check(name); err == nil && !info.Stateless {
 			return info, nil
-		} else if err != nil && !errors.Is(err, engine.ErrSnapshotDamaged) {
+		} else if err != nil && !errors.Is(err, base.ErrSnapshotCorrupt) {
 			return nil, err
 		}
 	}
@@ -54,13 +54,13 @@ func (d *Dir) ForgetGood() error {
 }
 
 // Corrupt returns the names of the files whose bytes are known to be wrong. It does not read the intact ones again.
-func (d *Dir) Corrupt(intact []*engine.SnapshotInfo) []string {
+func (d *Dir) Corrupt(intact []*base.SnapshotInfo) []string {
 	names, _ := d.List(Suffix) // they only take room
 	return slices.DeleteFunc(names, func(name string) bool {
-		if slices.ContainsFunc(intact, func(info *engine.SnapshotInfo) bool { return d.Name(info.Index, info.Term) == name }) {
+		if slices.ContainsFunc(intact, func(info *base.SnapshotInfo) bool { return d.Name(info.Index, info.Term) == name }) {
 			return true
 		}
 		_, err := d.check(name)
-		return !errors.Is(err, engine.ErrSnapshotDamaged)
+		return !errors.Is(err, base.ErrSnapshotCorrupt)
 	})
 }

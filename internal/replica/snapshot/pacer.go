@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/sys/notify"
 )
 
@@ -74,7 +74,7 @@ func (p *Pacer) wait(n int, ended <-chan struct{}) error {
 	case <-p.ctx.Done():
 		return p.ctx.Err()
 	case <-ended:
-		return engine.ErrClosed
+		return base.ErrClosed
 	case <-time.After(pause):
 		return nil
 	}
@@ -89,7 +89,7 @@ type pacedWriter struct {
 
 func (w pacedWriter) Write(p []byte) (int, error) {
 	if notify.IsClosed(w.ended) {
-		return 0, engine.ErrClosed
+		return 0, base.ErrClosed
 	}
 	if err := w.pacer.wait(len(p), w.ended); err != nil {
 		return 0, err

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -43,7 +43,7 @@ func TestSnapshotRateLimit(t *testing.T) {
 		time.AfterFunc(time.Second, func() { close(ended) })
 		start = time.Now()
 		_, err = w.Write(make([]byte, 100<<20))
-		require.ErrorIs(t, err, engine.ErrClosed)
+		require.ErrorIs(t, err, base.ErrClosed)
 		require.Equal(t, time.Second, time.Since(start))
 	})
 }

@@ -10,13 +10,13 @@ import (
 	"io"
 	"slices"
 
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/base"
 )
 
 // pinned has the bytes of a snapshot file, but reads the state from the machine. On the disk, its name is that of a
 // stateless snapshot.
 type pinned struct {
-	info    *engine.SnapshotInfo
+	info    *base.SnapshotInfo
 	head    []byte // up to the first block of the state
 	state   io.ReaderAt
 	release func()
@@ -27,7 +27,7 @@ type pinned struct {
 
 // Pin lets Serve send a state that the machine holds. It reads that once, as long as `step` returns nil. It calls release
 // after a failure, with Unpin, or when the snapshot is removed.
-func (d *Dir) Pin(info *engine.SnapshotInfo, state io.ReaderAt, release func(), step func() error) (*engine.SnapshotInfo, error) {
+func (d *Dir) Pin(info *base.SnapshotInfo, state io.ReaderAt, release func(), step func() error) (*base.SnapshotInfo, error) {
 	p := &pinned{info: new(*info), state: state, release: release}
 	header, err := newSnapshotHeader(d.group, info, rand.Text())
 	if err == nil {
@@ -118,26 +118,26 @@ func (d *Dir) OpenToServe(index, term uint64) (*File, error) {
 }
 
 // Unpin releases the state for a result of Pin.
-func (d *Dir) Unpin(info *engine.SnapshotInfo) {
+func (d *Dir) Unpin(info *base.SnapshotInfo) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.unpin(func(other *engine.SnapshotInfo) bool { return other == info })
+	d.unpin(func(other *base.SnapshotInfo) bool { return other == info })
 }
 
 // UnpinAll releases all states.
 func (d *Dir) UnpinAll() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.unpin(func(*engine.SnapshotInfo) bool { return true })
+	d.unpin(func(*base.SnapshotInfo) bool { return true })
 }
 
 // The caller of these two holds d.mu.
 
 func (d *Dir) unpinFile(name string) {
-	d.unpin(func(info *engine.SnapshotInfo) bool { return d.Name(info.Index, info.Term) == name })
+	d.unpin(func(info *base.SnapshotInfo) bool { return d.Name(info.Index, info.Term) == name })
 }
 
-func (d *Dir) unpin(chosen func(*engine.SnapshotInfo) bool) {
+func (d *Dir) unpin(chosen func(*base.SnapshotInfo) bool) {
 	var left []*pinned
 	for _, p := range d.pins {
 		if chosen(p.info) {

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -18,7 +18,7 @@ func TestPinnedStateIsSentLikeAFile(t *testing.T) {
 		state := make([]byte, size)
 		_, _ = rand.Read(state)
 		source, releases, goOn := testDir(t), 0, func() error { return nil }
-		info, err := source.Pin(&engine.SnapshotInfo{Index: 9, Term: 3, Members: testMembers}, bytes.NewReader(state), func() { releases++ }, goOn)
+		info, err := source.Pin(&base.SnapshotInfo{Index: 9, Term: 3, Members: testMembers}, bytes.NewReader(state), func() { releases++ }, goOn)
 		require.NoError(t, err)
 		dial, sent := serveSnapshots(t, source, 50_000)
 		f := newFetcher(t, dial, info)

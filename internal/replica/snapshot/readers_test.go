@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog/memfs"
 )
@@ -26,9 +26,9 @@ func windowsDir(t *testing.T) (*memfs.FS, *Dir) {
 	return fs, d
 }
 
-func saveAt(t *testing.T, d *Dir, index uint64) *engine.SnapshotInfo {
+func saveAt(t *testing.T, d *Dir, index uint64) *base.SnapshotInfo {
 	t.Helper()
-	info, err := d.Save(&engine.SnapshotInfo{Index: index, Term: 1, Members: testMembers}, writeBody(make([]byte, 3*copyPiece)))
+	info, err := d.Save(&base.SnapshotInfo{Index: index, Term: 1, Members: testMembers}, writeBody(make([]byte, 3*copyPiece)))
 	require.NoError(t, err)
 	return info
 }
@@ -51,7 +51,7 @@ func TestSnapshotChangesWhileItIsServedOnWindows(t *testing.T) {
 				conns = append(conns, client)
 			}
 			next := saveAt(t, d, tt.next)
-			require.NoError(t, d.KeepOnly([]*engine.SnapshotInfo{next}))
+			require.NoError(t, d.KeepOnly([]*base.SnapshotInfo{next}))
 			for _, conn := range conns {
 				go func() { _, _ = io.Copy(io.Discard, conn) }()
 				require.Equal(t, tt.next == 5, <-served != nil, "only a replacement ends a transfer")
@@ -88,7 +88,7 @@ func TestSnapshotTransferWithoutDescriptors(t *testing.T) {
 			_, err := target.Fetch(t.Context(), info, 1, dial, slog.New(slog.DiscardHandler))
 			if err != nil {
 				require.ErrorIs(t, err, syscall.EMFILE, "%s %d", side, skip)
-				require.NotErrorIs(t, err, engine.ErrSnapshotDamaged)
+				require.NotErrorIs(t, err, base.ErrSnapshotCorrupt)
 				_, err = target.Fetch(t.Context(), info, 1, dial, slog.New(slog.DiscardHandler))
 			}
 			require.NoError(t, err, "%s %d", side, skip)
@@ -111,7 +111,7 @@ func TestSnapshotRestoreWaitsForADescriptor(t *testing.T) {
 			return nil
 		}
 		restore := func(io.Reader) error { return nil }
-		require.ErrorIs(t, d.Restore(func() error { return engine.ErrClosed }, info, restore), engine.ErrClosed)
+		require.ErrorIs(t, d.Restore(func() error { return base.ErrClosed }, info, restore), base.ErrClosed)
 		require.NoError(t, d.Restore(func() error { return nil }, info, restore))
 		require.Equal(t, 1, strings.Count(logged.String(), "\n"))
 	})

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/testing/syncs"
 	"github.com/raft/raft/raftlog/memfs"
 )
@@ -18,7 +18,7 @@ func TestSyncs(t *testing.T) {
 		saved    = "write a/s/*.snap.tmp, sync a/s/*.snap.tmp, "
 		received = "write a/s/*.snap.part, sync a/s/*.snap.part, "
 	)
-	info := &engine.SnapshotInfo{Index: 9, Term: 3, Members: testMembers}
+	info := &base.SnapshotInfo{Index: 9, Term: 3, Members: testMembers}
 	large := make([]byte, steadyPiece+2*copyPiece)
 	source := testDir(t)
 	_, err := source.Save(info, writeBody(large))

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/internal/sys/checked"
 	"github.com/raft/raft/internal/sys/notify"
@@ -93,7 +93,7 @@ func refuse(conn net.Conn, req *wire.SnapshotRequest, err error) error {
 		return err
 	case errors.Is(err, fs.ErrNotExist):
 		why = fmt.Sprintf("no snapshot at index %d", req.Index)
-	case errors.Is(err, engine.ErrSnapshotDamaged):
+	case errors.Is(err, base.ErrSnapshotCorrupt):
 		why = "the snapshot is corrupt"
 	}
 	return errors.Join(err, wire.WriteGreeting(conn, wire.Answer{Refused: why}))
@@ -103,7 +103,7 @@ func refuse(conn net.Conn, req *wire.SnapshotRequest, err error) error {
 type Dial func(context.Context, *wire.SnapshotRequest) (net.Conn, *wire.Answer, error)
 
 // Fetch receives the file of a snapshot from the host `from`, and returns a description of it.
-func (d *Dir) Fetch(ctx context.Context, wanted *engine.SnapshotInfo, from uint64, dial Dial, logger *slog.Logger) (*engine.SnapshotInfo, error) {
+func (d *Dir) Fetch(ctx context.Context, wanted *base.SnapshotInfo, from uint64, dial Dial, logger *slog.Logger) (*base.SnapshotInfo, error) {
 	return (&fetcher{files: d, dial: dial, logger: logger, from: from, wanted: wanted}).run(ctx)
 }
 
@@ -113,20 +113,20 @@ type fetcher struct {
 	dial   Dial
 	logger *slog.Logger
 	from   uint64
-	wanted *engine.SnapshotInfo
+	wanted *base.SnapshotInfo
 }
 
 // run receives the file and returns a description of it. After a broken connection it continues
 // where it stopped. It also uses the bytes that an earlier run has received. If the disk fails, run
 // deletes the file and gives up.
-func (f *fetcher) run(ctx context.Context) (*engine.SnapshotInfo, error) {
+func (f *fetcher) run(ctx context.Context) (*base.SnapshotInfo, error) {
 	partial := &partialFile{fs: f.files.fs, name: f.files.Name(f.wanted.Index, f.wanted.Term) + PartialSuffix}
 	err := f.files.removeParts(partial.name) // the leader has moved on, so they can never be completed
 	if err == nil || oserr.InUse(err) {
 		partial.file, err = f.files.create(partial.name)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", engine.ErrSnapshotNotStored, err)
+		return nil, fmt.Errorf("%w: %w", base.ErrSnapshotNotStored, err)
 	}
 	err = partial.resume(ctx)
 	if err == nil {
@@ -166,17 +166,17 @@ func (f *fetcher) receive(ctx context.Context, partial *partialFile) error {
 
 // Accept checks that a received file contains the wanted snapshot. If so, accept gives the file its
 // final name, and otherwise deletes it. The file is already durable.
-func (d *Dir) Accept(partial string, wanted *engine.SnapshotInfo) (*engine.SnapshotInfo, error) {
+func (d *Dir) Accept(partial string, wanted *base.SnapshotInfo) (*base.SnapshotInfo, error) {
 	info, err := d.check(partial)
-	if err != nil && !errors.Is(err, engine.ErrSnapshotDamaged) {
-		return nil, fmt.Errorf("%w: %w", engine.ErrSnapshotNotStored, err) // the next transfer resumes the file
+	if err != nil && !errors.Is(err, base.ErrSnapshotCorrupt) {
+		return nil, fmt.Errorf("%w: %w", base.ErrSnapshotNotStored, err) // the next transfer resumes the file
 	}
 	if err == nil && (info.Index != wanted.Index || info.Term != wanted.Term) {
 		err = fmt.Errorf("%w: the received snapshot (index %d) does not have the "+
-			"requested index and term", engine.ErrSnapshotDamaged, info.Index)
+			"requested index and term", base.ErrSnapshotCorrupt, info.Index)
 	}
 	if err == nil && info.Stateless {
-		err = fmt.Errorf("%w: the received file holds no state machine data", engine.ErrSnapshotDamaged)
+		err = fmt.Errorf("%w: the received file holds no state machine data", base.ErrSnapshotCorrupt)
 	}
 	if err != nil {
 		return nil, errors.Join(err, d.fs.Remove(partial))
@@ -231,7 +231,7 @@ func (f *fetcher) try(ctx context.Context, partial *partialFile) (got int64, err
 }
 
 // Discard deletes a received file that was not installed. If that fails, a later KeepOnly tries again.
-func (d *Dir) Discard(info *engine.SnapshotInfo) {
+func (d *Dir) Discard(info *base.SnapshotInfo) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	_ = d.remove(d.Name(info.Index, info.Term))
@@ -241,7 +241,7 @@ func (d *Dir) Discard(info *engine.SnapshotInfo) {
 func (d *Dir) RemoveUninstalled(log *raftlog.Group) {
 	names, _ := d.List(Suffix) // they only take room
 	for _, name := range names {
-		var info engine.SnapshotInfo
+		var info base.SnapshotInfo
 		if _, err := fmt.Sscanf(filepath.Base(name), "%x-%x", &info.Index, &info.Term); err != nil {
 			continue
 		}
@@ -341,5 +341,5 @@ func (p *partialFile) close() error {
 	if p.err == nil {
 		return nil
 	}
-	return fmt.Errorf("%w: %w", engine.ErrSnapshotNotStored, errors.Join(p.err, p.fs.Remove(p.name)))
+	return fmt.Errorf("%w: %w", base.ErrSnapshotNotStored, errors.Join(p.err, p.fs.Remove(p.name)))
 }

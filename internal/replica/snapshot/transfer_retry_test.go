@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog/memfs"
 )
@@ -46,7 +46,7 @@ func TestSnapshotTransferGivesUpOnlyWithoutProgress(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				source, d := DirAt(memfs.New(), "source", 7), DirAt(memfs.New(), "snapshots", 7)
-				wanted := savedIn(t, source, engine.SnapshotInfo{Index: 9, Term: 3})
+				wanted := savedIn(t, source, base.SnapshotInfo{Index: 9, Term: 3})
 				dial, attempts, began := tt.dial, 0, time.Now()
 				if dial == nil {
 					dial, _ = serveSnapshots(t, source, 10_000)
@@ -58,7 +58,7 @@ func TestSnapshotTransferGivesUpOnlyWithoutProgress(t *testing.T) {
 					return dial(ctx, req)
 				}, slog.New(slog.DiscardHandler))
 				require.Equal(t, tt.dial == nil, err == nil, err)
-				assert.NotErrorIs(t, err, engine.ErrSnapshotDamaged)
+				assert.NotErrorIs(t, err, base.ErrSnapshotCorrupt)
 				assert.Equal(t, tt.attempts, attempts)
 				assert.LessOrEqual(t, time.Since(began), tt.within)
 			})
@@ -70,7 +70,7 @@ func TestSnapshotTransferGivesUpOnlyWithoutProgress(t *testing.T) {
 func TestSnapshotOfferBeginsWithinTheFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := DirAt(memfs.New(), "snapshots", 7)
-		size := savedIn(t, d, engine.SnapshotInfo{Index: 9, Term: 3}).Size
+		size := savedIn(t, d, base.SnapshotInfo{Index: 9, Term: 3}).Size
 		f, err := d.Open(d.Name(9, 3))
 		require.NoError(t, err)
 		r, err := newSnapshotReader(f)

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog/memfs"
 )
@@ -60,16 +60,16 @@ func serveSnapshots(t *testing.T, files *Dir, limit int) (dial Dial, sent *atomi
 	}, sent
 }
 
-func newFetcher(t *testing.T, dial Dial, wanted *engine.SnapshotInfo) *fetcher {
+func newFetcher(t *testing.T, dial Dial, wanted *base.SnapshotInfo) *fetcher {
 	return &fetcher{files: testDir(t), dial: dial, logger: slog.New(slog.DiscardHandler), from: 1, wanted: wanted}
 }
 
 func TestSnapshotTransferContinuesAfterBrokenConnections(t *testing.T) {
 	source := testDir(t)
-	saved, err := source.Save(&engine.SnapshotInfo{Index: 9, Term: 3, Members: testMembers}, writeBody(bytes.Repeat([]byte("state"), 1<<20)))
+	saved, err := source.Save(&base.SnapshotInfo{Index: 9, Term: 3, Members: testMembers}, writeBody(bytes.Repeat([]byte("state"), 1<<20)))
 	require.NoError(t, err)
 	dial, sent := serveSnapshots(t, source, 1<<20)
-	f := newFetcher(t, dial, &engine.SnapshotInfo{Index: 9, Term: 3})
+	f := newFetcher(t, dial, &base.SnapshotInfo{Index: 9, Term: 3})
 	got, err := f.run(t.Context())
 	require.NoError(t, err)
 	assert.Equal(t, saved.Size, got.Size)
@@ -89,11 +89,11 @@ func TestSnapshotTransferRestartsWithAnotherFile(t *testing.T) {
 	first, second := testDir(t), testDir(t)
 	for i, files := range []*Dir{first, second} {
 		body := bytes.Repeat([]byte{byte(i)}, 1<<20)
-		_, err := files.Save(&engine.SnapshotInfo{Index: 9, Term: 3, Members: testMembers}, writeBody(body))
+		_, err := files.Save(&base.SnapshotInfo{Index: 9, Term: 3, Members: testMembers}, writeBody(body))
 		require.NoError(t, err)
 	}
 	dial, _ := serveSnapshots(t, second, 10<<20)
-	f := newFetcher(t, dial, &engine.SnapshotInfo{Index: 9, Term: 3})
+	f := newFetcher(t, dial, &base.SnapshotInfo{Index: 9, Term: 3})
 	part, err := os.ReadFile(first.Name(9, 3))
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(f.files.Name(9, 3)+PartialSuffix, part[:500_000], 0o644))
@@ -107,12 +107,12 @@ var errSnapshotDisk = errors.New("input/output error")
 // the sender's file, and a counter of the bytes sent.
 func memoryTransfer(t *testing.T, size int) (f *fetcher, fs *memfs.FS, content []byte, sent *atomic.Int64) {
 	source := testDir(t)
-	_, err := source.Save(&engine.SnapshotInfo{Index: 9, Term: 3, Members: testMembers}, writeBody(bytes.Repeat([]byte("x"), size)))
+	_, err := source.Save(&base.SnapshotInfo{Index: 9, Term: 3, Members: testMembers}, writeBody(bytes.Repeat([]byte("x"), size)))
 	require.NoError(t, err)
 	content, err = os.ReadFile(source.Name(9, 3))
 	require.NoError(t, err)
 	dial, sent := serveSnapshots(t, source, 2*size)
-	f, fs = newFetcher(t, dial, &engine.SnapshotInfo{Index: 9, Term: 3}), memfs.New()
+	f, fs = newFetcher(t, dial, &base.SnapshotInfo{Index: 9, Term: 3}), memfs.New()
 	f.files, err = OpenDir(fs, "snapshots", source.group)
 	require.NoError(t, err)
 	return f, fs, content, sent
@@ -154,7 +154,7 @@ func TestSnapshotTransferEndsWhenTheDiskFails(t *testing.T) {
 			failOnce(fs, tt.kind, PartialSuffix)
 			_, err := f.run(t.Context())
 			require.ErrorIs(t, err, errSnapshotDisk)
-			require.NotErrorIs(t, err, engine.ErrSnapshotDamaged, "the sender's file is intact")
+			require.NotErrorIs(t, err, base.ErrSnapshotCorrupt, "the sender's file is intact")
 			left, err := f.files.List("")
 			require.NoError(t, err)
 			require.Empty(t, left)
@@ -197,7 +197,7 @@ func TestSnapshotTransferResumesAfterRestart(t *testing.T) {
 
 func TestSnapshotTransferOfDeletedFile(t *testing.T) {
 	dial, _ := serveSnapshots(t, testDir(t), 1<<20)
-	_, err := newFetcher(t, dial, &engine.SnapshotInfo{Index: 9, Term: 3}).run(t.Context())
+	_, err := newFetcher(t, dial, &base.SnapshotInfo{Index: 9, Term: 3}).run(t.Context())
 	assert.ErrorIs(t, err, wire.ErrRefused)
 }
 
@@ -214,7 +214,7 @@ func TestSnapshotTransferDeletesOtherParts(t *testing.T) {
 }
 
 func TestSnapshotDirectoryIsMadeAgain(t *testing.T) {
-	source, info := testDir(t), &engine.SnapshotInfo{Index: 9, Term: 3, Members: testMembers}
+	source, info := testDir(t), &base.SnapshotInfo{Index: 9, Term: 3, Members: testMembers}
 	dial, _ := serveSnapshots(t, source, 1<<20)
 	f := newFetcher(t, dial, info)
 	for range 2 {

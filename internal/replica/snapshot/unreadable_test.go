@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/internal/sys/fileread"
 	"github.com/raft/raft/raftlog"
@@ -40,10 +40,10 @@ func (f badEnd) ReadAt(b []byte, offset int64) (int, error) {
 	return f.File.ReadAt(b, offset)
 }
 
-func largeSnapshot(t *testing.T) (*badEnds, *Dir, *engine.SnapshotInfo) {
+func largeSnapshot(t *testing.T) (*badEnds, *Dir, *base.SnapshotInfo) {
 	fs := &badEnds{FS: memfs.New(), from: math.MaxInt64}
 	d := DirAt(fs, "snapshots", 7)
-	info, err := d.Save(savedIn(t, d, engine.SnapshotInfo{Index: 9, Term: 3}), func(w io.Writer) error {
+	info, err := d.Save(savedIn(t, d, base.SnapshotInfo{Index: 9, Term: 3}), func(w io.Writer) error {
 		_, err := w.Write(make([]byte, 3*copyPiece))
 		return err
 	})
@@ -82,7 +82,7 @@ func TestSnapshotThatReceiverCannotReadIsKept(t *testing.T) {
 	fs, d, info := largeSnapshot(t)
 	fs.from = copyPiece
 	_, err := d.Accept(d.Name(9, 3), info)
-	require.ErrorIs(t, err, engine.ErrSnapshotNotStored)
+	require.ErrorIs(t, err, base.ErrSnapshotNotStored)
 	fs.from = math.MaxInt64
 	_, err = d.check(d.Name(9, 3))
 	require.NoError(t, err)

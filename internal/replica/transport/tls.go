@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/base"
 )
 
 // CheckTLS returns why connections with this configuration would let strangers in, or "".
@@ -103,20 +103,20 @@ func checkClientAuth(c *tls.Config) string {
 // serverTLS returns the configuration for an incoming connection. It checks the configuration that the connection
 // really gets, and sets byProgram to checksIdentities for that.
 func (t *Transport) serverTLS(byProgram *bool) *tls.Config {
-	base, ownAddress := t.cfg.TLS, t.cfg.Greeter.Self.Address
+	own, ownAddress := t.cfg.TLS, t.cfg.Greeter.Self.Address
 	return &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		c := base
-		if base.GetConfigForClient != nil {
-			chosen, err := base.GetConfigForClient(hello)
+		c := own
+		if own.GetConfigForClient != nil {
+			chosen, err := own.GetConfigForClient(hello)
 			if err != nil {
 				return nil, err
 			}
-			c = cmp.Or(chosen, base)
+			c = cmp.Or(chosen, own)
 		}
 		if problem := checkClientAuth(c); problem != "" {
 			t.Warn("refusing a connection, because the TLS config returned by GetConfigForClient is not safe: "+
 				"it would accept non-members", "why", problem)
-			return nil, fmt.Errorf("%w: TLS: %s", engine.ErrConfig, problem)
+			return nil, fmt.Errorf("%w: TLS: %s", base.ErrConfig, problem)
 		}
 		*byProgram = checksIdentities(c)
 		c = c.Clone()

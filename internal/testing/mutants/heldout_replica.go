@@ -49,7 +49,7 @@ var heldOutReplica = []Mutant{
 		New:      `if mark <= w.writingMark {`,
 	},
 	{
-		Number: "H184", Name: "outgoing-voter-counts-as-removed", File: "internal/replica/belonging/members.go",
+		Number: "H184", Name: "outgoing-voter-counts-as-removed", File: "internal/replica/membership/membership.go",
 		Change:   "An outgoing voter loses its address when the joint configuration begins. If its vote is needed, the group stops for ever.",
 		Expected: rules(Progress, Convergence),
 		Old:      `conf.Learners, conf.VotersOutgoing, conf.LearnersNext)`,

@@ -7,7 +7,7 @@ var tableIdentity = []Mutant{
 		Change:   "A majority of the founders is enough to found. Members that are to be added found a second cluster.",
 		Expected: rules(OneHistory, StateMachineSafety, Recovery),
 		Old:      "	case len(dirs) < len(a.members):\n",
-		New:      "	case len(dirs) < len(a.members) && 2*(len(dirs)-1) >= len(a.members):\n		return verdict{admitted: &Lineage{Founders: a.members}, dirs: dirs}\n	case len(dirs) < len(a.members):\n",
+		New:      "	case len(dirs) < len(a.members) && 2*(len(dirs)-1) >= len(a.members):\n		return verdict{admitted: &membership.Lineage{Founders: a.members}, dirs: dirs}\n	case len(dirs) < len(a.members):\n",
 	},
 	{
 		Number: "63b", Name: "lost-founder-takes-part", File: "internal/replica/belonging/enrolment.go",
@@ -43,7 +43,7 @@ var tableIdentity = []Mutant{
 		New:      "case false:",
 	},
 	{
-		Number: "65b", Name: "added-member-is-not-checked", File: "internal/replica/belonging/lineage.go",
+		Number: "65b", Name: "added-member-is-not-checked", File: "internal/replica/membership/lineage.go",
 		Change:   "A member that is being added counts as one of this cluster, whatever its id.",
 		Expected: rules(Recovery, StateMachineSafety, OneHistory),
 		Old:      "		return l.Cluster == other.Cluster\n",
@@ -103,7 +103,7 @@ var tableIdentity = []Mutant{
 		Expected: rules(OneHistory),
 		Old:      `s.register(f)`,
 		New:      `s.storeDirs(f.From, map[uint64]string{f.From: f.Remote.DirID})`,
-		Also:     []Replacement{{"internal/replica/belonging/registration.go", `return !m.isJoiner(id) || s.followsOldLeader()`, `return true`}},
+		Also:     []Replacement{{"internal/replica/belonging/registration.go", `return !m.IsJoiner(id) || s.followsOldLeader()`, `return true`}},
 	},
 	{
 		Number: "700b", Name: "other-directory-is-confirmed", File: "internal/replica/belonging/registration.go",
@@ -122,12 +122,12 @@ var tableIdentity = []Mutant{
 		New:      ``,
 	},
 	{
-		Number: "700d", Name: "returning-host-is-not-registered", File: "internal/replica/belonging/registration.go",
+		Number: "700d", Name: "returning-host-is-not-registered", File: "internal/replica/membership/membership.go",
 		Test:     "TestScripts",
 		Change:   "The leader does not repeat a registration, so voters that have a snapshot of 0.14 never confirm a host that returns.",
 		Expected: rules(Liveness),
-		Old:      `m.isJoiner(id) && !slices.Contains(m.registered, id)`,
-		New:      `m.isJoiner(id) && m.Dirs[id] == ""`,
+		Old:      `m.IsJoiner(id) && !slices.Contains(m.registered, id)`,
+		New:      `m.IsJoiner(id) && m.Dirs[id] == ""`,
 	},
 	{
 		Number: "68a", Name: "newest-file-is-not-missed", File: "raftlog/mark.go",

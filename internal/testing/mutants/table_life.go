@@ -14,7 +14,7 @@ var tableLife = []Mutant{
 		Number: "501", Name: "former-member-gets-the-log", File: "internal/replica/belonging/returning.go",
 		Change:   "The leader takes a former member that still runs for the one that it has added again.",
 		Expected: rules(Recovery, OneHistory),
-		Old:      `m.isJoiner(id) &&`,
+		Old:      `m.IsJoiner(id) &&`,
 		New:      `false &&`,
 	},
 	{
@@ -138,8 +138,8 @@ var tableLife = []Mutant{
 		Number: "510a", Name: "read-settles-a-change", File: "internal/replica/engine/settlement.go",
 		Change:   "A change of the members returns when a majority has heard of its commit, but may not have stored that.",
 		Expected: rules(Recovery),
-		Old:      `return NewChange(belonging.Change(raftpb.ConfChangeUpdateNode, self, belonging.ChangeDetails{Force: true}))`,
-		New:      `return &Call{Kind: CallRead, Done: make(chan struct{}, 1), change: belonging.Change(raftpb.ConfChangeUpdateNode, self, belonging.ChangeDetails{})}`,
+		Old:      `return NewChange(membership.Change(raftpb.ConfChangeUpdateNode, self, membership.ChangeDetails{Force: true}))`,
+		New:      `return &Call{Kind: CallRead, Done: make(chan struct{}, 1), change: membership.Change(raftpb.ConfChangeUpdateNode, self, membership.ChangeDetails{})}`,
 	},
 	{
 		Number: "510b", Name: "removal-needs-no-confirmation", File: "internal/replica/belonging/removal.go",

@@ -69,8 +69,8 @@ var tablePeers = []Mutant{
 		Number: "204a", Name: "address-is-not-corrected", File: "internal/replica/belonging/converge.go",
 		Change:   "The leader does not log the new address of another member.",
 		Expected: rules(Convergence),
-		Old:      "if m.knows(r.id) && (r.proven || s.isThere(r)) {",
-		New:      "if m.knows(r.id) && false {",
+		Old:      "if m.Knows(r.id) && (r.proven || s.isThere(r)) {",
+		New:      "if m.Knows(r.id) && false {",
 	},
 	{
 		Number: "204b", Name: "candidate-is-not-dropped", File: "internal/replica/belonging/converge.go",
@@ -85,7 +85,7 @@ var tablePeers = []Mutant{
 		Change:   "A group rests although the leader has a step to take.",
 		Expected: rules(Convergence),
 		Old:      "func (s *State) stepIsDue() bool {\n",
-		New:      "func (s *State) stepIsDue() bool { return s.world.Members().awaitsPromotion() }\n\nfunc (s *State) unused() bool {\n",
+		New:      "func (s *State) stepIsDue() bool { return s.world.Members().AwaitsPromotion() }\n\nfunc (s *State) unused() bool {\n",
 	},
 	{
 		Number: "204d", Name: "member-that-answers-is-replaced", File: "internal/replica/belonging/converge.go",
@@ -99,6 +99,6 @@ var tablePeers = []Mutant{
 		Change:   "An applicant is added beside a displaced member, which then stays for ever.",
 		Expected: rules(Convergence),
 		Old:      "\t\treturn s.runs(id) || !slices",
-		New:      "\t\treturn s.runs(id) || !m.isJoiner(id) || !slices",
+		New:      "\t\treturn s.runs(id) || !m.IsJoiner(id) || !slices",
 	},
 }

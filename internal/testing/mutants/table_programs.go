@@ -3,7 +3,7 @@ package mutants
 // tablePrograms are mutants that break the calls of programs beyond Do and Read.
 var tablePrograms = []Mutant{
 	{
-		Number: "220a", Name: "non-voter-is-promoted", File: "internal/replica/belonging/members_nonvoters.go",
+		Number: "220a", Name: "non-voter-is-promoted", File: "internal/replica/membership/nonvoters.go",
 		Change:   "A new non-voter becomes a voter when it has caught up.",
 		Expected: rules(Roles),
 		Old:      `if !m.Voteless[id] {`,
@@ -24,7 +24,7 @@ var tablePrograms = []Mutant{
 		New:      `case false:`,
 	},
 	{
-		Number: "221b", Name: "non-voter-waits-for-last-voter", File: "internal/replica/belonging/members_nonvoters.go",
+		Number: "221b", Name: "non-voter-waits-for-last-voter", File: "internal/replica/membership/nonvoters.go",
 		Change:   "If the member that a non-voter replaces has become the last voter, the addition never ends.",
 		Expected: rules(Recovery),
 		Old:      `removal != nil && !slices.Equal(m.Conf.GetVoters(), []uint64{m.Candidates[id]})`,
@@ -133,7 +133,7 @@ var tablePrograms = []Mutant{
 		Number: "226b", Name: "decision-waits-for-restore", File: "internal/replica/engine/restores.go",
 		Change:   "A command with a context of Leading waits for a restore, and is applied after it.",
 		Expected: rules(BoundProposals),
-		Old:      `g.calls.refuseSome(ErrDeposed, isBound)`,
+		Old:      `g.calls.refuseSome(base.ErrDeposed, isBound)`,
 		New:      ``,
 	},
 	{

@@ -123,18 +123,18 @@ var tableReplica = []Mutant{
 		New:      "\tcase lead == 0:\n",
 	},
 	{
-		Number: "52", Name: "replaces-who-is-gone", File: "internal/replica/belonging/members_nonvoters.go",
+		Number: "52", Name: "replaces-who-is-gone", File: "internal/replica/membership/nonvoters.go",
 		Change:   "If a new member should replace one that was removed meanwhile, it never becomes a voter.",
 		Expected: rules(Recovery),
 		Old:      `m.Addresses[former] != "" {`,
 		New:      `former != 0 {`,
 	},
 	{
-		Number: "53", Name: "addresses-are-forgotten", File: "internal/replica/belonging/members.go",
+		Number: "53", Name: "addresses-are-forgotten", File: "internal/replica/membership/membership.go",
 		Change:   "A change of the members does not store their addresses.",
 		Expected: rules(Recovery),
-		Old:      `merged(m.Addresses, details.Addresses)`,
-		New:      `merged(m.Addresses, nil)`,
+		Old:      `Merged(m.Addresses, details.Addresses)`,
+		New:      `Merged(m.Addresses, nil)`,
 	},
 	{
 		Number: "53b", Name: "moved-member-is-not-followed", File: "internal/replica/transport/addresses.go",

@@ -289,5 +289,5 @@ var ofLibrary = []saved{
 // trustsNewcomers lets each voter store and confirm the first directory id that a new member shows to it.
 var trustsNewcomers = slices.Concat(
 	replace("internal/replica/belonging/trust.go", `s.register(f)`, `s.storeDirs(f.From, map[uint64]string{f.From: f.Remote.DirID})`),
-	replace("internal/replica/belonging/registration.go", `return !m.isJoiner(id) || s.followsOldLeader()`, `return true`),
+	replace("internal/replica/belonging/registration.go", `return !m.IsJoiner(id) || s.followsOldLeader()`, `return true`),
 )

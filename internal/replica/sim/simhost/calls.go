@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -90,25 +90,25 @@ func (m *Member) ReadStale(now, maxAge time.Duration) bool {
 
 // Add begins to add a member. If `former` is not 0, the new member replaces the one with that id.
 func (m *Member) Add(id uint64, address string, former uint64, nonVoter bool) *Call {
-	kind, details := new(belonging.Membership).Addition(id, address, former, nonVoter)
-	return m.begin(engine.NewChange(belonging.Change(kind, id, details)))
+	kind, details := new(membership.Membership).Addition(id, address, former, nonVoter)
+	return m.begin(engine.NewChange(membership.Change(kind, id, details)))
 }
 
 // SetRole begins to demote or promote a member that this one knows.
 func (m *Member) SetRole(id uint64, nonVoter bool) *Call {
 	kind, details := m.view.Members.Addition(id, m.view.Members.Addresses[id], 0, nonVoter)
-	return m.begin(engine.NewChange(belonging.Change(kind, id, details)))
+	return m.begin(engine.NewChange(membership.Change(kind, id, details)))
 }
 
 // Remove begins to remove a member.
 func (m *Member) Remove(id uint64) *Call {
-	return m.begin(engine.NewChange(belonging.Change(raftpb.ConfChangeRemoveNode, id, belonging.ChangeDetails{})))
+	return m.begin(engine.NewChange(membership.Change(raftpb.ConfChangeRemoveNode, id, membership.ChangeDetails{})))
 }
 
 // Move begins to change the address of a member.
 func (m *Member) Move(id uint64, address string) *Call {
-	details := belonging.ChangeDetails{Addresses: map[uint64]string{id: address}, Moved: id}
-	return m.begin(engine.NewChange(belonging.Change(raftpb.ConfChangeUpdateNode, id, details)))
+	details := membership.ChangeDetails{Addresses: map[uint64]string{id: address}, Moved: id}
+	return m.begin(engine.NewChange(membership.Change(raftpb.ConfChangeUpdateNode, id, details)))
 }
 
 // Settle begins the last part of each call that changes the members. After ErrRemoved, that call waits for RemovalIsSettled.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/internal/replica/sim/replicasim"
@@ -235,7 +236,7 @@ func (m *Member) Applied() uint64 { return max(m.applied, m.runner.DiskIndex()) 
 func (m *Member) Stop() {
 	m.worker.Event(func(e *engine.Engine) {
 		if !e.Resign(m.group) {
-			e.Remove(m.group, engine.ErrClosed)
+			e.Remove(m.group, base.ErrClosed)
 			return
 		}
 		m.resigning, m.host.stopping = engine.ElectionTicks, append(m.host.stopping, m)
@@ -250,7 +251,7 @@ func (m *Member) tickStopping() bool {
 	if m.resigning > 0 && !otherLeads {
 		return false
 	}
-	m.worker.Event(func(e *engine.Engine) { e.Remove(m.group, engine.ErrClosed) })
+	m.worker.Event(func(e *engine.Engine) { e.Remove(m.group, base.ErrClosed) })
 	return true
 }
 
@@ -322,7 +323,7 @@ func (m *Member) Snapshot(s *Snapshot, other *Member) ([]byte, error) {
 
 // Fetched gives the member the file of a wanted snapshot, or the error if the transfer failed.
 func (m *Member) Fetched(s *Snapshot, data []byte, err error) {
-	var info *engine.SnapshotInfo
+	var info *base.SnapshotInfo
 	if m.fetchStopped {
 		err = context.Canceled
 	} else if err == nil {
@@ -331,7 +332,7 @@ func (m *Member) Fetched(s *Snapshot, data []byte, err error) {
 	m.worker.Fetched(*s, info, int64(len(data)), err, m.fetchStopped)
 }
 
-func (m *Member) receive(wanted *engine.SnapshotInfo, data []byte) (*engine.SnapshotInfo, error) {
+func (m *Member) receive(wanted *base.SnapshotInfo, data []byte) (*base.SnapshotInfo, error) {
 	files := m.runner.Files()
 	if err := files.Make(); err != nil {
 		return nil, err

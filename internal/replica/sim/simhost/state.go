@@ -1,6 +1,9 @@
 package simhost
 
-import "github.com/raft/raft/internal/replica/engine"
+import (
+	"github.com/raft/raft/internal/replica/base"
+	"github.com/raft/raft/internal/replica/engine"
+)
 
 // This file has the calls about a whole state. Each of them makes several calls of the engine.
 
@@ -39,7 +42,7 @@ func (m *Member) Restore(state []byte, size int, id uint64) *Call {
 			return nil, outcome
 		}
 		if m.err != nil {
-			return nil, engine.NoEffect(m.err)
+			return nil, base.NoEffect(m.err)
 		}
 		if p, ok := steps.Piece(); ok {
 			return engine.NewPiece(p), nil

@@ -1,4 +1,6 @@
-package belonging
+// Package membership describes the members of a group, and says what a change in its log makes of them.
+// Package belonging decides which changes to propose.
+package membership
 
 import (
 	"encoding/json"
@@ -45,13 +47,13 @@ func (m *Membership) IsVoter(id uint64) bool {
 	return slices.Contains(m.Conf.GetVoters(), id) || slices.Contains(m.Conf.GetVotersOutgoing(), id)
 }
 
-func (m *Membership) isJoiner(id uint64) bool {
+func (m *Membership) IsJoiner(id uint64) bool {
 	_, is := m.Candidates[id]
 	return is
 }
 
-// sharesAddress reports whether another member has the address of this one.
-func (m *Membership) sharesAddress(id uint64) bool {
+// SharesAddress reports whether another member has the address of this one.
+func (m *Membership) SharesAddress(id uint64) bool {
 	for other, address := range m.Addresses {
 		if other != id && address == m.Addresses[id] {
 			return true
@@ -60,16 +62,16 @@ func (m *Membership) sharesAddress(id uint64) bool {
 	return false
 }
 
-// isSpent reports whether an id is that of a former member.
-func (m *Membership) isSpent(id uint64) bool {
+// IsSpent reports whether an id is that of a former member.
+func (m *Membership) IsSpent(id uint64) bool {
 	_, is := m.Removed[id]
 	return is
 }
 
-// knows reports whether an id is that of a member or of a former one.
-func (m *Membership) knows(id uint64) bool {
+// Knows reports whether an id is that of a member or of a former one.
+func (m *Membership) Knows(id uint64) bool {
 	_, present := m.Addresses[id]
-	return present || m.isSpent(id)
+	return present || m.IsSpent(id)
 }
 
 // Adding reports whether a member is still being added: it is a candidate,
@@ -148,13 +150,13 @@ func (m *Membership) After(change *raftpb.ConfChangeV2, conf *raftpb.ConfState, 
 	if err != nil {
 		return nil, err
 	}
-	next := &Membership{Conf: conf, Addresses: merged(m.Addresses, details.Addresses), Removed: m.Removed, Stays: m.Stays}
-	next.Dirs = merged(details.Dirs, m.Dirs)
+	next := &Membership{Conf: conf, Addresses: Merged(m.Addresses, details.Addresses), Removed: m.Removed, Stays: m.Stays}
+	next.Dirs = Merged(details.Dirs, m.Dirs)
 	next.Candidates, next.Voteless = m.candidatesAfter(&details, conf.Learners)
 	next.registered = slices.DeleteFunc(slices.Sorted(maps.Keys(next.Candidates)), func(id uint64) bool { return details.Dirs[id] == "" && !slices.Contains(m.registered, id) })
 	for id, former := range next.Candidates {
 		// The member was taken for lost, because another one has its address. But it has only moved. Or it has left, and returns.
-		if to := details.Addresses[former]; to != "" && to != m.Addresses[former] && (m.sharesAddress(former) || m.isSpent(former)) {
+		if to := details.Addresses[former]; to != "" && to != m.Addresses[former] && (m.SharesAddress(former) || m.IsSpent(former)) {
 			next.Candidates[id] = 0
 		}
 	}
@@ -162,19 +164,19 @@ func (m *Membership) After(change *raftpb.ConfChangeV2, conf *raftpb.ConfState, 
 	for id, address := range next.Addresses {
 		if !slices.Contains(present, id) {
 			delete(next.Addresses, id)
-			next.Removed = merged(next.Removed, map[uint64]string{id: address})
-		} else if m.isSpent(id) {
+			next.Removed = Merged(next.Removed, map[uint64]string{id: address})
+		} else if m.IsSpent(id) {
 			next.Removed = maps.Clone(next.Removed)
-			next.Stays = merged(next.Stays, map[uint64]uint64{id: index})
+			next.Stays = Merged(next.Stays, map[uint64]uint64{id: index})
 			delete(next.Removed, id)
 		}
 	}
 	return next, nil
 }
 
-// merged returns a new map with the content of both, or nil if both are empty. If a key is in both,
+// Merged returns a new map with the content of both, or nil if both are empty. If a key is in both,
 // the value comes from b.
-func merged[V any](a, b map[uint64]V) map[uint64]V {
+func Merged[V any](a, b map[uint64]V) map[uint64]V {
 	if len(a)+len(b) == 0 {
 		return nil
 	}
@@ -197,7 +199,7 @@ func (m *Membership) Replaces(id uint64) bool {
 // ReplacedIn returns the members that a later membership has removed, and whose addresses others have there.
 func (m *Membership) ReplacedIn(later *Membership) []uint64 {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.Addresses)), func(id uint64) bool {
-		return m.isJoiner(id) || !later.isSpent(id) || len(membersAt(later.Addresses, later.Removed[id])) == 0
+		return m.IsJoiner(id) || !later.IsSpent(id) || !later.hasAddress(later.Removed[id])
 	})
 }
 
@@ -206,20 +208,13 @@ const MaxAddress = 1 << 10
 
 // Fits reports whether an address is short enough for the log. A member may keep a longer one that 0.14 has logged.
 func (m *Membership) Fits(address string) bool {
-	return len(address) <= MaxAddress || len(membersAt(m.Addresses, address)) > 0
+	return len(address) <= MaxAddress || m.hasAddress(address)
 }
 
 // Candidate returns the ChangeDetails for adding a learner that becomes a voter when it has caught
 // up. If `former` is not 0, the new voter replaces the member with that id.
 func Candidate(id uint64, address string, former uint64) ChangeDetails {
 	return ChangeDetails{Addresses: map[uint64]string{id: address}, Candidates: map[uint64]uint64{id: former}}
-}
-
-func oneIf(b bool) uint64 {
-	if b {
-		return 1
-	}
-	return 0
 }
 
 // Try returns the membership after the change at an index, or the reason why the change is not legal.
@@ -232,4 +227,13 @@ func (m *Membership) Try(change *raftpb.ConfChangeV2, index uint64) (*Membership
 		return nil, err
 	}
 	return m.After(change, conf.ConfState(), index)
+}
+
+// IsUnregistered reports whether a member is being added, and no entry of that addition is known to name its directory.
+func (m *Membership) IsUnregistered(id uint64) bool {
+	return m.IsJoiner(id) && !slices.Contains(m.registered, id)
+}
+
+func (m *Membership) hasAddress(address string) bool {
+	return slices.Contains(slices.Collect(maps.Values(m.Addresses)), address)
 }

@@ -1,4 +1,4 @@
-package belonging
+package membership
 
 import (
 	"cmp"
@@ -17,8 +17,8 @@ func (m *Membership) NonVoter(id uint64) bool {
 	return m.Voteless[id] || !candidate && slices.Contains(m.Conf.GetLearners(), id)
 }
 
-// awaitsPromotion reports whether a candidate is to become a voter.
-func (m *Membership) awaitsPromotion() bool { return len(m.Candidates) > len(m.Voteless) }
+// AwaitsPromotion reports whether a candidate is to become a voter.
+func (m *Membership) AwaitsPromotion() bool { return len(m.Candidates) > len(m.Voteless) }
 
 // KeepsNonVoter reports whether member id stays without a vote if it replaces `former`: it takes the role
 // of that member, but loses no vote that it has. Once `former` is gone, the role is decided.
@@ -50,7 +50,7 @@ func (m *Membership) Addition(id uint64, address string, former uint64, nonVoter
 
 // candidatesAfter returns Candidates and Voteless after a change with these details.
 func (m *Membership) candidatesAfter(details *ChangeDetails, learners []uint64) (candidates map[uint64]uint64, voteless map[uint64]bool) {
-	candidates = merged(m.Candidates, details.Candidates)
+	candidates = Merged(m.Candidates, details.Candidates)
 	voteless = maps.Clone(m.Voteless)
 	for id := range details.Candidates {
 		delete(voteless, id)
@@ -58,8 +58,8 @@ func (m *Membership) candidatesAfter(details *ChangeDetails, learners []uint64) 
 	for id, former := range details.NonVoters {
 		_, known := m.Addresses[id]
 		if _, candidate := m.Candidates[id]; candidate || !known { // any other member has the state
-			candidates = merged(candidates, map[uint64]uint64{id: former})
-			voteless = merged(voteless, map[uint64]bool{id: true})
+			candidates = Merged(candidates, map[uint64]uint64{id: former})
+			voteless = Merged(voteless, map[uint64]bool{id: true})
 		}
 	}
 	over := func(id uint64) bool { return id == details.CaughtUp || !slices.Contains(learners, id) }
