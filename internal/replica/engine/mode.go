@@ -9,7 +9,7 @@ type mode uint16
 const (
 	modeEnrolling mode = 1 << iota // package belonging gives the member no part in Raft
 	modeHealing                    // it takes part, but Config.Peers is still adding it
-	modeMending                    // its state is damaged (mending.go)
+	modeMending                    // its state is damaged (repairing.go)
 	modeRestoring                  // a backup passes through the log (restores.go)
 	modeRefusing                   // it gives its program no answers (refusing.go)
 	modeLeaving                    // it was removed, but may still be needed for a vote

@@ -159,7 +159,7 @@ func (t *Tests) DetectByName(ctx context.Context, m Mutant) (detected bool, err 
 func (m Mutant) TestPackage(root string) (string, error) {
 	packages := []string{path.Dir(m.File), "protocoltests"}
 	if m.OfReplica() {
-		packages[1] = "replica"
+		packages = []string{path.Dir(m.File), "replica", "internal/replica/belonging"}
 	}
 	tree := os.DirFS(root)
 	for _, pkg := range packages {

@@ -232,7 +232,7 @@ var ofLibrary = []saved{
 	},
 	{
 		name:     "a corrupt majority stores more than its limit",
-		undo:     replace("internal/replica/engine/mending.go", `!isNeeded(health.Signs.Unfit)`, `true`),
+		undo:     replace("internal/replica/engine/repairing.go", `!isNeeded(health.Signs.Unfit)`, `true`),
 		breaks:   mutants.Recovery,
 		schedule: `seed 5, 3 members, snapshots after 2000 bytes, corrupt members take 100 bytes`,
 	},

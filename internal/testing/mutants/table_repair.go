@@ -3,12 +3,12 @@ package mutants
 // tableMending are mutants of the rules by which a damaged member gets a good state.
 var tableMending = []Mutant{
 	{
-		Number: "211a", Name: "damaged-member-discards-beyond-the-snapshot", File: "internal/replica/engine/mending.go",
+		Number: "211a", Name: "damaged-member-discards-beyond-the-snapshot", File: "internal/replica/engine/repairing.go",
 		Change:   "A damaged member discards the entries after the snapshot that mends it.",
 		Expected: rules(SingleCopy, Linearizability, TableOfCalls),
 		Old:      "return e.Index > m.work.upTo",
 		New:      "return false",
-		Also:     []Replacement{{"internal/replica/engine/mending.go", "w.file.Index != g.applying.index", "w.file.Index > g.applying.index"}},
+		Also:     []Replacement{{"internal/replica/engine/repairing.go", "w.file.Index != g.applying.index", "w.file.Index > g.applying.index"}},
 	},
 	{
 		Number: "211b", Name: "damage-is-forgotten", File: "internal/replica/host/runner_damage.go",
@@ -35,7 +35,7 @@ var tableMending = []Mutant{
 		New:      "	if false {\n		if err := call(",
 	},
 	{
-		Number: "211e", Name: "mending-snapshot-goes-to-a-former-leader", File: "internal/replica/engine/mending_search.go",
+		Number: "211e", Name: "mending-snapshot-goes-to-a-former-leader", File: "internal/replica/engine/repairing_search.go",
 		Change:   "A damaged member acknowledges a fetched snapshot to a leader that may lack its entries.",
 		Expected: rules(SingleCopy),
 		Test:     "TestMendingSnapshotWaitsForTheTermOfItsSender",
@@ -131,14 +131,14 @@ var tableMending = []Mutant{
 		New:      `if err := cmp.Or(r.sync(info), j.writeTo(counted)); err != nil {`,
 	},
 	{
-		Number: "212a", Name: "damaged-majority-keeps-its-limit", File: "internal/replica/engine/mending.go",
+		Number: "212a", Name: "damaged-majority-keeps-its-limit", File: "internal/replica/engine/repairing.go",
 		Change:   "Damaged members refuse entries beyond their limit, even if the majority needs them and no snapshot is in sight.",
 		Expected: rules(Recovery),
 		Old:      "return !isNeeded(health.Signs.Unfit)",
 		New:      "return true",
 	},
 	{
-		Number: "212b", Name: "full-log-stops-the-repair", File: "internal/replica/engine/mending_search.go",
+		Number: "212b", Name: "full-log-stops-the-repair", File: "internal/replica/engine/repairing_search.go",
 		Change:   "A damaged member whose log is full asks for no snapshot, although only a snapshot can free that log.",
 		Expected: rules(Recovery),
 		Old:      "case e.own.Obstructed ||",

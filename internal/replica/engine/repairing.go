@@ -16,7 +16,7 @@ import (
 )
 
 // A member whose state is damaged goes on with Raft. It follows the changes of the members, but its runner discards the
-// commands. Meanwhile it asks the others for a snapshot (mending_search.go), and holds back the entries after that one.
+// commands. Meanwhile it asks the others for a snapshot (repairing_search.go), and holds back the entries after that one.
 // docs/develop/proofs-replica.md says why this is safe.
 
 // Damage says why the state of a member cannot be used. It matches raft.ErrDataLoss.
@@ -26,7 +26,7 @@ type Damage struct {
 	Mark string
 	// Resumable: the machine is a replica.Resumer, and no restore has touched its state.
 	Resumable bool
-	// Unrestored is a good snapshot that the machine has yet to restore, or nil (mending_unrestored.go).
+	// Unrestored is a good snapshot that the machine has yet to restore, or nil (repairing_unrestored.go).
 	Unrestored *base.SnapshotInfo
 	// Rejected: the machine has reported corruption while it restored that snapshot.
 	Rejected bool
@@ -47,10 +47,10 @@ func (StoreDamage) isEffect() {}
 // mending is the part of a group that replaces a damaged state.
 type mending struct {
 	work *mendWork // nil unless the state is damaged
-	flaw *flaw     // nil unless the member serves with a flaw (mending_flaws.go)
+	flaw *flaw     // nil unless the member serves with a flaw (repairing_flaws.go)
 	// attempts counts the recent transfers and repeated restores. Each doubles the pause before the next one.
 	attempts failure
-	// membersAt is the index of the members that the log holds (mending_members.go).
+	// membersAt is the index of the members that the log holds (repairing_members.go).
 	membersAt uint64
 }
 
