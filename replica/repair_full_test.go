@@ -98,7 +98,7 @@ func TestMendAfterTheLogHasFilledTheDisk(t *testing.T) {
 			c.unready(3, "no member can supply") // more disk space would not help
 			c.cure()
 			time.Sleep(5 * time.Second)
-			c.requireMended()
+			c.requireRepaired()
 		})
 	}
 }
@@ -124,7 +124,7 @@ func TestMendFreesAFullLogBeforeTheRestoreEnds(t *testing.T) {
 			time.Sleep(3 * time.Second)
 			c.unready(3, "restoring a snapshot from another member: wait")
 			require.Equal(t, full, statusOf(c.Member(3)).FirstIndex > first)
-			c.requireMended()
+			c.requireRepaired()
 			require.Greater(t, statusOf(c.Member(3)).FirstIndex, first)
 		})
 	}
@@ -136,7 +136,7 @@ func TestMendKeepsALogWithinItsLimit(t *testing.T) {
 		c := newRotCluster(t, 3, noSnapshots)
 		first := statusOf(c.Member(3)).FirstIndex
 		c.report(3)
-		c.requireMended()
+		c.requireRepaired()
 		require.Equal(t, first, statusOf(c.Member(3)).FirstIndex)
 	})
 }
@@ -253,7 +253,7 @@ func TestMendNamesTheDiskSpaceThatItsSnapshotNeeds(t *testing.T) {
 			}
 			c.enlarge(2, c.neededRoom(2))
 			time.Sleep(5 * time.Second)
-			c.requireMended()
+			c.requireRepaired()
 		})
 	}
 }
@@ -274,7 +274,7 @@ func TestMendNamesTheDiskSpaceThatRefusedEntriesNeed(t *testing.T) {
 		assert.EqualValues(t, (12+25)<<20, needed)
 		c.enlarge(3, needed)
 		time.Sleep(5 * time.Second)
-		c.requireMended()
+		c.requireRepaired()
 	})
 }
 
@@ -321,7 +321,7 @@ func TestMendThatLacksDiskSpaceKeepsTheClusterWritable(t *testing.T) {
 		c.writeOverLimit()
 		c.neededRoom(3)
 		fits.Store(true)
-		c.requireMended()
+		c.requireRepaired()
 	})
 }
 
@@ -347,7 +347,7 @@ func TestMendWhoseRestoreLacksDiskSpaceKeepsItsVote(t *testing.T) {
 			}
 			require.NoError(t, c.Member(1).Read(within(t, time.Minute), func(*rotting) {}))
 			c.cure()
-			c.requireMended()
+			c.requireRepaired()
 		})
 	}
 }

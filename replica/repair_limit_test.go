@@ -81,7 +81,7 @@ func TestMendLimitsTheLogUnlessThatStopsTheCluster(t *testing.T) {
 			require.Equal(t, tt.limited, !c.hasWholeLog(uint64(tt.members)))
 			c.Heal()
 			c.cure()
-			c.requireMended()
+			c.requireRepaired()
 		})
 	}
 }
@@ -96,7 +96,7 @@ func TestMendLiftsTheLimitOnceTheMemberIsNeeded(t *testing.T) {
 		c.writeOverLimit()
 		c.restart(2, func() { c.write(1, 1) })
 		c.cure()
-		c.requireMended()
+		c.requireRepaired()
 	})
 }
 
@@ -112,7 +112,7 @@ func TestMendLimitsTheLogOfAMajorityDuringItsRepair(t *testing.T) {
 		c.report(2, 3)
 		c.writeOverLimit()
 		require.Greater(t, time.Since(began), repair)
-		c.requireMended()
+		c.requireRepaired()
 	})
 }
 
@@ -128,7 +128,7 @@ func TestRestoreRepairsADamagedMajority(t *testing.T) {
 			state := strings.NewReader("77" + strings.Repeat(" ", size))
 			require.NoError(t, c.Member(1).RestoreRaw(within(t, time.Minute), state, &rotting{}))
 			c.cure()
-			c.requireMended()
+			c.requireRepaired()
 		})
 	}
 }
@@ -158,6 +158,6 @@ func TestDamagedMajorityWithFullDisksRefusesWrites(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		c.write(1, 1)
 		c.cure()
-		c.requireMended()
+		c.requireRepaired()
 	})
 }

@@ -91,7 +91,7 @@ func TestMendKeepsItsSnapshotUntilItIsRestored(t *testing.T) {
 				c.requireCount(2, 3)
 				transfersFail.Store(false)
 				c.Start(1)
-				c.requireMended()
+				c.requireRepaired()
 			})
 		}
 	}
@@ -113,7 +113,7 @@ func TestMendThatLacksDiskSpaceRepeatsOnlyTheRestore(t *testing.T) {
 		assert.Equal(t, opened, files.Load())
 		c.machines[3].with(func() { assert.InDelta(t, 8, c.machines[3].restores, 3, "the pauses grow") })
 		c.cure()
-		c.requireMended()
+		c.requireRepaired()
 	})
 }
 
@@ -126,7 +126,7 @@ func TestMendThatLacksDiskSpaceForItsRestoreKeepsTheClusterWritable(t *testing.T
 		c.report(2, 3)
 		c.writeOverLimit()
 		c.cure()
-		c.requireMended()
+		c.requireRepaired()
 	})
 }
 
@@ -182,7 +182,7 @@ func TestMendReplacesASnapshotThatCannotHelp(t *testing.T) {
 			c.neededRoom(3)
 			fault(c)
 			c.cure()
-			c.requireMended()
+			c.requireRepaired()
 		})
 	}
 }
@@ -232,7 +232,7 @@ func TestTransferDeletesOnlyCorruptFilesBeforeItEnds(t *testing.T) {
 		runInBubble(t, name, func(t *testing.T) {
 			c := newRotCluster(t, 3)
 			c.report(3) // so member 1 writes a whole snapshot
-			c.requireMended()
+			c.requireRepaired()
 			files := func() []string {
 				names, err := c.Disk(1).List(filepath.Join(c.Dir(1), "snapshots", "0"))
 				require.NoError(t, err)

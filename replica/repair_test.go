@@ -161,7 +161,7 @@ func (c *rotCluster) unready(id uint64, why string) {
 	require.EventuallyWithT(c.t, func(t *assert.CollectT) { assert.Regexp(t, why, c.Member(id).Status().Unready) }, 20*time.Second, tick)
 }
 
-func (c *rotCluster) requireMended() {
+func (c *rotCluster) requireRepaired() {
 	c.t.Helper()
 	for id := range c.machines {
 		c.unready(id, "^$")
@@ -271,7 +271,7 @@ func TestMendAfterEachKindOfDamage(t *testing.T) {
 				c := newRotCluster(t, 3, configure)
 				damage(c)
 				time.Sleep(2 * time.Second)
-				c.requireMended()
+				c.requireRepaired()
 			})
 		}
 	}
@@ -310,7 +310,7 @@ func TestMendWaitsAndSaysWhyIfAllAreDamaged(t *testing.T) {
 			require.ErrorIs(t, err, raft.ErrDataLoss)
 		}
 		c.restart(1, func() { c.machines[1].count = c.count; c.deleteMark(1) })
-		c.requireMended()
+		c.requireRepaired()
 	})
 }
 
@@ -338,7 +338,7 @@ func TestMendEndsALoneMember(t *testing.T) {
 		c.machines[1].count = c.count
 		c.deleteMark(1)
 		c.Start(1)
-		c.requireMended()
+		c.requireRepaired()
 	})
 }
 
@@ -353,7 +353,7 @@ func TestMendFollowsARefusedRecovery(t *testing.T) {
 			require.ErrorIs(t, err, raft.ErrDataLoss)
 			require.ErrorIs(t, replica.RecoverBefore(c.Dir(3), 1), raft.ErrDataLoss)
 		})
-		c.requireMended()
+		c.requireRepaired()
 	})
 }
 
@@ -361,7 +361,7 @@ func TestMendIsNeedlessWithoutSnapshotFiles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newRotCluster(t, 1)
 		c.restart(1, func() { spoilSnapshots(t, c.Network, 1, 0) })
-		c.requireMended()
+		c.requireRepaired()
 
 		c = newRotCluster(t, 3)
 		c.Kill(2)
@@ -395,7 +395,7 @@ func TestMendBeginsIfTheSyncAtTheStartFindsDamage(t *testing.T) {
 			spoilSnapshots(t, c.Network, 2, 0)
 			c.machines[2].rot("Sync")
 		})
-		c.requireMended()
+		c.requireRepaired()
 	})
 }
 
@@ -415,7 +415,7 @@ func TestMendingLeaderGivesWayIfItCannotHelp(t *testing.T) {
 		c.Start(3)
 		time.Sleep(200 * tick)
 		c.Heal()
-		c.requireMended()
+		c.requireRepaired()
 	})
 }
 
@@ -439,7 +439,7 @@ func TestMendOutlastsAShortage(t *testing.T) {
 			})
 			armed.Store(true)
 			c.report(3)
-			c.requireMended()
+			c.requireRepaired()
 		})
 	}
 }
@@ -463,7 +463,7 @@ func TestMendThatFailsPausesAndLimitsTheLog(t *testing.T) {
 		time.Sleep(time.Second)
 		require.Less(t, statusOf(c.Member(3)).LastIndex, statusOf(c.Member(1)).LastIndex)
 		bad.with(func() { bad.restoreErr = nil })
-		c.requireMended()
+		c.requireRepaired()
 	})
 }
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Rule 1: empty directories can mean a first start, or volumes that are not mounted. So a founding also needs a
+// Rule 1: empty directories can mean a first start, or volumes that are not mounted. So a bootstrap also needs a
 // request, which one founder gets and names in its welcomes. The others do not pass it on, so it ends with that process.
 // A request lifts no other condition.
 
@@ -17,7 +17,7 @@ func (s *State) bootstrap() {
 		return
 	}
 	a.unasked = false
-	if s.foundedAlone && s.world.Claim().stands(s.world.Now()) {
+	if s.bootstrappedAlone && s.world.Claim().stands(s.world.Now()) {
 		s.disown(s.world.Claim().why)
 		return
 	}
@@ -58,7 +58,7 @@ func (s *State) NeedsRequest() bool {
 	return a.roster == nil || a.roster.listsSelf() && a.running == nil
 }
 
-// requestAdvice is for a member that needs a request. lacks is what else keeps it from founding, or "".
+// requestAdvice is for a member that needs a request. lacks is what else keeps it from a bootstrap, or "".
 func (a *enrolment) requestAdvice(lacks string) string {
 	if len(a.members) == 1 && a.roster == nil {
 		lacks = cmp.Or(lacks, "to add this member to a running cluster, restart it with Join")

@@ -37,14 +37,14 @@ func (c Claim) Repeated(why error, now uint64) Claim {
 
 // claimed handles a claim. Any host can make one, so it ends only a member that has founded its cluster alone.
 func (s *State) claimed() {
-	if s.foundedAlone {
+	if s.bootstrappedAlone {
 		s.disown(s.world.Claim().why)
 	}
 }
 
 func (s *State) claimedWithoutLog() {
 	a, c := s.enrolment, s.world.Claim()
-	foundsAlone := s.foundedAlone || !a.drawn && a.roster == nil && len(a.others) == 0
+	foundsAlone := s.bootstrappedAlone || !a.drawn && a.roster == nil && len(a.others) == 0
 	if foundsAlone && s.world.Now() >= max(c.first, s.world.Leader().Since)+graceTicks {
 		s.end(fmt.Errorf("%w: %w. If the remote member is left over from another cluster, stop the remote member "+
 			"and restart the local member", base.ErrIdentity, c.why))

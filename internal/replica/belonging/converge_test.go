@@ -83,11 +83,11 @@ func TestLeaderConverges(t *testing.T) {
 		{name: "a slow swap with an added member", peers: "a:1 a:2 a:3", then: hosts{"a:3": 4}, want: "3@a:3 4@a:3"},
 		{name: "a lost disk", then: hosts{"a:3": 3, "a:4": 5}, want: "3@a:3 5@a:4"},
 		{name: "the lost disk of a non-voter", nonVoter: 4, then: hosts{"a:3": 3, "a:4": 5}, want: "3@a:3 5@a:4-"},
-		{name: "lost again while healing", before: hosts{"a:3": 3, "a:4": 5}, then: hosts{"a:3": 3, "a:4": 6}, want: "3@a:3 6@a:4"},
+		{name: "lost again while being added", before: hosts{"a:3": 3, "a:4": 5}, then: hosts{"a:3": 3, "a:4": 6}, want: "3@a:3 6@a:4"},
 		{name: "a late mount", before: hosts{"a:3": 3, "a:4": 5}, then: hosts{"a:3": 3, "a:4": 4}, want: "3@a:3 4@a:4"},
 		{name: "the predecessor has only moved", before: hosts{"a:3": 3, "a:4": 5}, then: hosts{"a:3": 3, "a:4": 5, "b:4": 4}, want: "3@a:3 4@b:4 5@a:4"},
 		{name: "volumes shift, and one is lost", then: hosts{"a:3": 4, "a:4": 5}, want: "4@a:3 5@a:4"},
-		{name: "a shift while healing", before: hosts{"a:4": 5}, then: hosts{"a:3": 4, "a:4": 5}, want: "4@a:3 5@a:4"},
+		{name: "a shift while being added", before: hosts{"a:4": 5}, then: hosts{"a:3": 4, "a:4": 5}, want: "4@a:3 5@a:4"},
 		{name: "a displaced member waits for a vacant address", then: hosts{"a:3": 4}, want: "3@a:3 4@a:3"},
 		{name: "two lost members have one address", before: hosts{"a:3": 4}, then: hosts{"a:3": 5, "a:4": 6}, want: "5@a:3 6@a:4"},
 	} {

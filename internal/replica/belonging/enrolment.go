@@ -72,7 +72,7 @@ type verdict struct {
 func (v *verdict) phase(self uint64) Phase {
 	switch {
 	case v.proposal != 0:
-		return Founding
+		return Bootstrapping
 	case v.members[self] != "":
 		return Joining
 	}
@@ -137,7 +137,7 @@ func (a *enrolment) found() verdict {
 		return verdict{why: unfit}
 	}
 	if a.roster != nil {
-		if why := a.whyNoFounding(); why != "" {
+		if why := a.whyNoBootstrap(); why != "" {
 			return verdict{why: why}
 		}
 	} else if a.join && len(a.members) == 1 {
@@ -187,7 +187,7 @@ func (a *enrolment) propose(dirs map[uint64]string) verdict {
 			delete(dirs, id)
 		}
 	}
-	v := verdict{proposal: foundedID(a.group, founders, dirs), key: a.key}
+	v := verdict{proposal: bootstrapID(a.group, founders, dirs), key: a.key}
 	for id := range dirs {
 		if w := a.answers[id]; w != nil && !w.Join {
 			v.key = max(v.key, w.Key)
@@ -228,7 +228,7 @@ func (a *enrolment) enter(w *answer) verdict {
 		return verdict{why: "the group still lists the member on this host, although Host.Remove has deleted its data: " +
 			"on another member, call Remove with this host's id, and then Add"}
 	case founder && w.Cluster != 0:
-		return a.enterAsFounder(w)
+		return a.enterAsInitial(w)
 	case !founder && w.Members[a.self] == "" && a.roster != nil:
 		return verdict{why: a.notAccepted(w)}
 	case !founder && w.Members[a.self] == "":
@@ -279,10 +279,10 @@ func (a *enrolment) otherVoters(w *answer) map[uint64]string {
 	return voters
 }
 
-// enterAsFounder admits this member if the cluster's id was made from its directory.
-func (a *enrolment) enterAsFounder(w *answer) verdict {
+// enterAsInitial admits this member if the cluster's id was made from its directory.
+func (a *enrolment) enterAsInitial(w *answer) verdict {
 	dirs := membership.Merged(w.Dirs, map[uint64]string{a.self: a.dirID})
-	switch foundedID(a.group, w.Founders, dirs) {
+	switch bootstrapID(a.group, w.Founders, dirs) {
 	case w.Cluster:
 		return verdict{admitted: &w.Lineage, dirs: dirs}
 	case 0:

@@ -38,7 +38,7 @@ func (s *State) start(how Entrance) {
 	case alone && !how.NeedsRequest && s.world.Claim().stands(s.world.Now()):
 		s.disown(s.world.Claim().why)
 	default:
-		s.phase, s.foundedAlone = Asking, alone
+		s.phase, s.bootstrappedAlone = Asking, alone
 		s.enrolment = &enrolment{
 			self:    s.self(),
 			group:   s.world.Group(),
@@ -184,7 +184,7 @@ func (s *State) welcomeAll() {
 func (s *State) receivedWithoutLog(f *wire.Frame) {
 	a := s.enrolment
 	if f.Kind == wire.FrameIntroduction {
-		if s.isOfFounder(f) {
+		if s.isOfInitialMember(f) {
 			if a.welcomed.Has(f.From) {
 				return
 			}
@@ -205,8 +205,8 @@ func (s *State) receivedWithoutLog(f *wire.Frame) {
 	}
 }
 
-// isOfFounder reports whether a frame comes from a new member with which this one is about to found a group.
-func (s *State) isOfFounder(f *wire.Frame) bool {
+// isOfInitialMember reports whether a frame comes from a new member with which this one is about to found a group.
+func (s *State) isOfInitialMember(f *wire.Frame) bool {
 	a := s.enrolment
 	return f.Cluster == 0 && a.roster == nil && a.running == nil && a.members[f.From] != "" && s.isProven(f)
 }
@@ -268,9 +268,9 @@ func (s *State) foundPeer(address string, there Identity) {
 	}
 }
 
-// IsHealing reports whether this member with Config.Peers is still being added. Its calls wait meanwhile: no call of
+// IsBeingAdded reports whether this member with Config.Peers is still being added. Its calls wait meanwhile: no call of
 // Add tells the operator when it counts, and an answer would suggest that the next member may be taken down.
-func (s *State) IsHealing() bool { return s.peers != nil && s.isHalfAdded() }
+func (s *State) IsBeingAdded() bool { return s.peers != nil && s.isHalfAdded() }
 
 // isHalfAdded reports whether the addition of this member has not ended, as far as it knows.
 func (s *State) isHalfAdded() bool {

@@ -59,7 +59,7 @@ func (s *State) lacksID(member, appliedTerm uint64) {
 	})
 }
 
-// adopt stores the id that this member's cluster has got after its founding.
+// adopt stores the id that this member's cluster has got after its bootstrap.
 func (s *State) adopt(l membership.Lineage) {
 	if s.cluster != 0 || l.Cluster == 0 || l.Key == 0 {
 		return

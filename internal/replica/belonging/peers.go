@@ -30,7 +30,7 @@ type peers struct {
 // membersChanged renews what follows from the members and the Config alone.
 func (s *State) membersChanged() {
 	m := s.world.Members()
-	s.foundedAlone = s.foundedAlone && len(m.Conf.GetVoters()) <= 1
+	s.bootstrappedAlone = s.bootstrappedAlone && len(m.Conf.GetVoters()) <= 1
 	if m.IsSpent(s.self()) && m.Stays[s.self()] >= s.stay {
 		s.phase = Leaving
 	}

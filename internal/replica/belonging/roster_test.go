@@ -20,9 +20,9 @@ func TestFoundingWithPeersNeverGoesBackToAnID(t *testing.T) {
 		w.Handle(w.welcomeOf(id, welcome{Lineage: membership.Lineage{Founders: map[uint64]string{1: "a:1", id: "a:2"}}, Peers: peers}))
 		return w.Phase()
 	}
-	require.Equal(t, Founding, appears(2))
+	require.Equal(t, Bootstrapping, appears(2))
 	w.Handle(Identified{Address: "a:2", There: Identity{Trouble: "it is down"}})
-	require.Equal(t, Founding, appears(3))
+	require.Equal(t, Bootstrapping, appears(3))
 	require.Equal(t, Asking, appears(2))
 	require.Contains(t, w.WaitsFor(), "restart this member")
 }
@@ -113,7 +113,7 @@ func TestFoundingSurvivesALateMountBeforeAnyProposal(t *testing.T) {
 	for _, id := range []uint64{2, 3} {
 		w.Handle(w.welcomeOf(id, welcome{Lineage: membership.Lineage{Founders: listOf(1, 2, 3)}, Peers: peers}))
 	}
-	require.Equal(t, Founding, w.Phase(), w.WaitsFor())
+	require.Equal(t, Bootstrapping, w.Phase(), w.WaitsFor())
 }
 
 // Its own cluster answered late, so member 1 has asked both, and both have begun to add it.

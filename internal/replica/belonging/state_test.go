@@ -17,14 +17,14 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-var phaseNames = []string{"New", "Asking", "Founding", "Joining", "Member", "Leaving", "Ended"}
+var phaseNames = []string{"New", "Asking", "Bootstrapping", "Joining", "Member", "Leaving", "Ended"}
 
 // worldIn leads member 1, with the Peers a:1 and a:2, into a phase.
 func worldIn(t *testing.T, phase Phase) *testWorld {
 	w, how := newTestWorld(t), Entrance{Members: listOf(1), Peers: []string{"a:1", "a:2"}}
 	switch phase {
 	case New:
-	case Asking, Founding, Joining:
+	case Asking, Bootstrapping, Joining:
 		w.Handle(Started{How: how})
 		w.Handle(Identified{Address: "a:2", There: Identity{ID: 2, Address: "a:2"}})
 	case Member, Leaving, Ended:
@@ -33,7 +33,7 @@ func worldIn(t *testing.T, phase Phase) *testWorld {
 		w.leader = Leader{ID: 1, IsSelf: true}
 	}
 	switch phase {
-	case Founding:
+	case Bootstrapping:
 		w.Handle(w.welcomeOf(2, welcome{Lineage: membership.Lineage{Founders: listOf(1, 2)}, Peers: how.Peers}))
 	case Joining:
 		w.Handle(w.welcomeOf(2, welcome{Begun: true, Lineage: lineageOf(2), Members: listOf(1, 2), Voters: []uint64{2}}))
@@ -59,7 +59,7 @@ func TestEachEventInEachPhase(t *testing.T) {
 	frame := func(from uint64, kind wire.Kind) func(*testWorld) Event {
 		return func(w *testWorld) Event { return w.frame(from, kind, w.Cluster()) }
 	}
-	type phases struct{ new, asking, founding, joining, member, leaving string } // nothing happens in the phase Ended
+	type phases struct{ new, asking, bootstrapping, joining, member, leaving string } // nothing happens in the phase Ended
 	covered := map[string]bool{}
 	for _, tt := range []struct {
 		name  string
@@ -72,28 +72,28 @@ func TestEachEventInEachPhase(t *testing.T) {
 		{"a needless request", is(Requested{}), phases{}},
 		{"a tick", after(1), phases{}},
 		{"an election timeout", after(ElectionTicks), phases{
-			asking: "Identify Reach Send", founding: "Identify Reach Send", joining: "Identify Reach Send StoreDirs", member: "Send", leaving: "Send",
+			asking: "Identify Reach Send", bootstrapping: "Identify Reach Send", joining: "Identify Reach Send StoreDirs", member: "Send", leaving: "Send",
 		}},
 		{"a long silence", after(4 * ElectionTicks), phases{
-			asking: "Identify Log Reach Send", founding: "Identify Log Reach Send >Asking", joining: "Identify Log Reach Send >Asking",
+			asking: "Identify Log Reach Send", bootstrapping: "Identify Log Reach Send >Asking", joining: "Identify Log Reach Send >Asking",
 			member: "Send", leaving: "End >Ended",
 		}},
-		{"an introduction", frame(2, wire.FrameIntroduction), phases{asking: "Send", founding: "Send", joining: "Send", member: "Send", leaving: "Send"}},
+		{"an introduction", frame(2, wire.FrameIntroduction), phases{asking: "Send", bootstrapping: "Send", joining: "Send", member: "Send", leaving: "Send"}},
 		{"the welcome of a running founder", func(w *testWorld) Event {
 			w.dirs[2] = testDirOf(2)
 			return w.welcomeOf(2, welcome{Begun: true, Lineage: lineageOf(1, 2), Members: listOf(1, 2), Dirs: dirsOf(1, 2)})
-		}, phases{asking: "Begin Store >Member", founding: "Begin Store >Member", joining: "Begin Store >Member"}},
+		}, phases{asking: "Begin Store >Member", bootstrapping: "Begin Store >Member", joining: "Begin Store >Member"}},
 		{"the news of its removal", frame(2, wire.FrameRemoved), phases{
-			asking: "End >Ended", founding: "End >Ended", joining: "End >Ended", member: "Log Wake >Leaving", leaving: "Wake",
+			asking: "End >Ended", bootstrapping: "End >Ended", joining: "End >Ended", member: "Log Wake >Leaving", leaving: "Wake",
 		}},
-		{"an unlisted applicant", frame(9, wire.FrameAddMe), phases{asking: "Send", founding: "Send", joining: "Send", member: "Log"}},
+		{"an unlisted applicant", frame(9, wire.FrameAddMe), phases{asking: "Send", bootstrapping: "Send", joining: "Send", member: "Log"}},
 		{"a listed applicant", func(w *testWorld) Event {
 			w.members = &membership.Membership{Addresses: listOf(1)}
 			request := w.frame(9, wire.FrameAddMe, w.Cluster())
 			request.Frame.Remote.Address = "a:2"
 			return request
-		}, phases{asking: "Send", founding: "Send", joining: "Send", member: "Identify Wake"}},
-		{"a stranger's message", frame(9, wire.FrameMessage), phases{asking: "Send", founding: "Send", joining: "Send", member: "Send", leaving: "Send"}},
+		}, phases{asking: "Send", bootstrapping: "Send", joining: "Send", member: "Identify Wake"}},
+		{"a stranger's message", frame(9, wire.FrameMessage), phases{asking: "Send", bootstrapping: "Send", joining: "Send", member: "Send", leaving: "Send"}},
 		{"commands are applied", is(Applied{}), phases{}},
 		{"its removal is applied", func(w *testWorld) Event {
 			w.members = &membership.Membership{Addresses: listOf(2), Removed: listOf(1)}
@@ -101,13 +101,13 @@ func TestEachEventInEachPhase(t *testing.T) {
 		}, phases{member: ">Leaving"}},
 		{"the same host at an address", is(Identified{Address: "a:2", There: Identity{ID: 2, Address: "a:2"}}), phases{member: "Reach", leaving: "Reach"}},
 		{"another host at an address", is(Identified{Address: "a:2", There: Identity{ID: 5, Address: "a:2"}}), phases{
-			asking: "Reach Send", founding: "Reach Send >Asking", joining: "Reach Send >Asking", member: "Reach", leaving: "Reach",
+			asking: "Reach Send", bootstrapping: "Reach Send >Asking", joining: "Reach Send >Asking", member: "Reach", leaving: "Reach",
 		}},
 		{"a name that leads elsewhere", is(Identified{Address: "a:2", There: Identity{ID: 5, Address: "b:5"}}), phases{}},
 		{"directory ids are stored", is(DirsStored{Hosts: []uint64{2}}), phases{joining: "StoreDirs", member: "Send", leaving: "Send"}},
-		{"a peer connects", is(Connected{Host: 2}), phases{asking: "Send", founding: "Send", joining: "Send"}},
+		{"a peer connects", is(Connected{Host: 2}), phases{asking: "Send", bootstrapping: "Send", joining: "Send"}},
 		{"a candidate connects", is(Connected{Host: 3}), phases{member: "Send", leaving: "Send"}},
-		{"a peer rejects it", is(Rejected{By: 2, Address: "a:2", Why: why}), phases{asking: "End >Ended", founding: "End >Ended", joining: "End >Ended"}},
+		{"a peer rejects it", is(Rejected{By: 2, Address: "a:2", Why: why}), phases{asking: "End >Ended", bootstrapping: "End >Ended", joining: "End >Ended"}},
 		{"a candidate rejects it", is(Rejected{By: 3, Address: "a:3", Why: why}), phases{member: "Log", leaving: "Log"}},
 		{"a claim", func(w *testWorld) Event { w.claim = w.claim.Repeated(why, 0); w.now += graceTicks; return Claimed{} }, phases{}},
 		{"it meets a recovered member", is(Met{Host: 2}), phases{member: "Log Send Store Wake", leaving: "Log Send Store Wake"}},
@@ -115,7 +115,7 @@ func TestEachEventInEachPhase(t *testing.T) {
 		{"a candidate has caught up", is(CaughtUp{Candidate: 3}), phases{member: "Propose"}},
 		{"a step is declined", is(Declined{For: 3, Why: why}), phases{member: "Log", leaving: "Log"}},
 	} {
-		for phase, want := range []string{tt.want.new, tt.want.asking, tt.want.founding, tt.want.joining, tt.want.member, tt.want.leaving, ""} {
+		for phase, want := range []string{tt.want.new, tt.want.asking, tt.want.bootstrapping, tt.want.joining, tt.want.member, tt.want.leaving, ""} {
 			t.Run(tt.name+"/"+phaseNames[phase], func(t *testing.T) {
 				w := worldIn(t, Phase(phase))
 				e := tt.event(w)

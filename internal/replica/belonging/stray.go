@@ -37,7 +37,7 @@ func (s *State) askIfStray() {
 // noteIfStray is called if one of our members answers for another cluster. If that cluster has no leader, ours may still
 // be the one that goes on. The id of a recovered cluster does not follow from its directories, and split.go explains that.
 func (s *State) noteIfStray(w *welcome) {
-	if !s.mayBeStray() || w.Leader == 0 || foundedID(s.world.Group(), w.Founders, w.Dirs) != w.Cluster {
+	if !s.mayBeStray() || w.Leader == 0 || bootstrapID(s.world.Group(), w.Founders, w.Dirs) != w.Cluster {
 		return
 	}
 	known := s.Stray() != ""

@@ -96,7 +96,7 @@ type Identity struct {
 type Entrance struct {
 	Members map[uint64]string // Group.Members or Config.Members
 	Join    bool
-	// NeedsRequest: this member begins no founding before the event Requested.
+	// NeedsRequest: this member begins no bootstrap before the event Requested.
 	NeedsRequest bool
 	// Unfit says why no cluster may be founded with this host's directory, or is empty.
 	Unfit string

@@ -115,7 +115,7 @@ func (a *applying) deferSnapshot(mark uint64, info *base.SnapshotInfo) {
 func (g *Group) commitDeferred() error {
 	for len(g.applying.deferred) > 0 && g.applying.deferred[0].mark <= g.writes.durableMark {
 		next := g.applying.deferred[0]
-		entriesMustWait := next.snapshot == nil && (g.restores.assembling() || len(g.mending.passable(next.entries)) == 0)
+		entriesMustWait := next.snapshot == nil && (g.restores.assembling() || len(g.repairing.passable(next.entries)) == 0)
 		if entriesMustWait {
 			break
 		}
@@ -137,7 +137,7 @@ func (g *Group) commit(entries []*raftpb.Entry) error {
 			g.applying.deferred = slices.Insert(g.applying.deferred, 0, deferred{entries: entries})
 			break
 		}
-		n := inOneTask(g.mending.passable(entries))
+		n := inOneTask(g.repairing.passable(entries))
 		if n == 0 {
 			g.applying.deferred = slices.Insert(g.applying.deferred, 0, deferred{entries: entries})
 			break
@@ -171,8 +171,8 @@ func (g *Group) hand(entries []*raftpb.Entry) error {
 	handed := admission.Task{Index: entries[len(entries)-1].Index, Entries: len(entries)}
 	for i, e := range entries {
 		var c *Call
-		if g.mending.discards() {
-			g.mending.discarded(&g.node, e)
+		if g.repairing.discards() {
+			g.repairing.discarded(&g.node, e)
 		} else if g.restores.busy() || wire.IsPiece(e) {
 			c = g.followRestore(e, &t)
 		}
@@ -212,7 +212,7 @@ func (g *Group) hand(entries []*raftpb.Entry) error {
 	g.applying.index = handed.Index
 	g.health.Handed(g.applying.index, g.engine.now)
 	g.snapshots.failure.advanced()
-	if !g.in(modeMending) {
+	if !g.in(modeRepairing) {
 		g.snapshots.forgetFailedFetches()
 	}
 	g.applying.noteReplay(&g.node, entries)
@@ -273,7 +273,7 @@ func (g *Group) install(info *base.SnapshotInfo) {
 	g.setMembers(info.Members)
 	g.viewChanged()
 	g.belong(belonging.Applied{Changed: true})
-	g.mending.restore(&g.node, info)
+	g.repairing.restore(&g.node, info)
 	g.snapshots.keepInstalled(&g.node, info)
 	g.verifying.stateReceived(&g.node, info.Index, g.promote)
 }

@@ -39,8 +39,8 @@ func (e *Engine) Admit(g *Group, how belonging.Entrance) {
 	if !g.in(modeEnded) {
 		g.startVerifying()
 	}
-	if g.in(modeMending) {
-		e.StateDamaged(g, g.mending.work.damage)
+	if g.in(modeRepairing) {
+		e.StateCorrupt(g, g.repairing.work.corruption)
 	}
 }
 
@@ -169,7 +169,7 @@ func (g *Group) takePart(founders map[uint64]string) error {
 	}
 	g.campaignIfFirst(ids)
 	if g.engine.cfg.Many {
-		g.leader.founded()
+		g.leader.bootstrapped()
 	}
 	return g.rn.Bootstrap(peers)
 }

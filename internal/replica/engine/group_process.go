@@ -101,7 +101,7 @@ func (g *Group) replicate(rd *raft.Ready) error {
 // store adds the entries, the hard state and a received snapshot to Output.Batches.
 func (g *Group) store(rd *raft.Ready) error {
 	if rd.Snapshot != nil {
-		rd.Snapshot = g.mending.withMembers(&g.snapshots, rd.Snapshot)
+		rd.Snapshot = g.repairing.withMembers(&g.snapshots, rd.Snapshot)
 	}
 	if err := g.writes.save(&g.node, rd, &g.spares, g.isWatched()); err != nil {
 		return err

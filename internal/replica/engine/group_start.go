@@ -31,8 +31,8 @@ type GroupConfig struct {
 	Attempted  int64  // the stored Digest.Attempt, or 0
 	// Findings is the Memory of the last StoreFindings, or nil.
 	Findings *comparison.Memory
-	// Damage is set if the machine has no state. The Snapshots then give only the members.
-	Damage *Damage
+	// Corruption is set if the machine has no state. The Snapshots then give only the members.
+	Corruption *Corruption
 	// Many is Config.Many of the engine that will run the group.
 	Many   bool
 	Random *rand.Rand
@@ -67,13 +67,13 @@ func NewGroup(cfg GroupConfig) (*Group, error) {
 	start := applying{index: from.Index, term: from.Term, replayed: replay{last: last}}
 	*g = Group{
 		node: node{
-			id:       cfg.ID,
-			group:    g,
-			logger:   cfg.Logger,
-			log:      cfg.Log,
-			members:  from.Members,
-			applying: start,
-			mending:  mending{work: newMendWork(cfg.Damage)},
+			id:        cfg.ID,
+			group:     g,
+			logger:    cfg.Logger,
+			log:       cfg.Log,
+			members:   from.Members,
+			applying:  start,
+			repairing: repairing{work: newRepairWork(cfg.Corruption)},
 		},
 		runner:  cfg.Runner,
 		preview: cfg.Preview,

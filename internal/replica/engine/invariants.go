@@ -49,13 +49,13 @@ func (t *ticket) end() {
 // activity holds the mode of a group, and numbers that grow with its actions.
 type activity struct {
 	mode                                        mode
-	damage                                      *mendWork
+	damage                                      *repairWork
 	handed, calls, proposals, readRound, writes uint64
 }
 
 func (g *Group) activity() activity {
 	a := activity{
-		mode: g.mode(), damage: g.mending.work,
+		mode: g.mode(), damage: g.repairing.work,
 		handed: g.applying.index, calls: g.calls.added, proposals: g.calls.next(), writes: g.writes.lastMark,
 	}
 	for _, round := range g.reads.asked {
@@ -237,10 +237,10 @@ func (e *Engine) checkModes() {
 		before, after := e.checks.before[g], g.activity()
 		held := before.mode & after.mode
 		if after.handed != before.handed { // one entry may end these modes, and another begin them again
-			held &^= modeHealing | modeRestoring
+			held &^= modeBeingAdded | modeRestoring
 		}
 		if after.damage != before.damage {
-			held &^= modeMending
+			held &^= modeRepairing
 		}
 		for a, happened := range [...]bool{
 			takeCalls:       after.calls > before.calls,

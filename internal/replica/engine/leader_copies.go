@@ -119,7 +119,7 @@ func (g *Group) copyOf(v *health.View, m *health.Member) copyKind {
 		said = g.census.answers[m.ID]
 	}
 	if m.Answer = said.Answer; m.ID == v.Self {
-		said.Flawed = g.mending.flaw != nil
+		said.Flawed = g.repairing.flaw != nil
 	}
 	diverged := g.verifying.finding(m.ID).Mark == comparison.Diverged ||
 		slices.ContainsFunc(said.Members, func(s MemberStatus) bool { return s.ID == m.ID && (s.Diverged || s.Disputed) })

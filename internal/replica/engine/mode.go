@@ -3,18 +3,18 @@ package engine
 import "github.com/raft/raft/internal/replica/belonging"
 
 // mode says what a member is doing. It is a set, because several of these can hold at once: a new member may find its
-// state damaged, and be removed before it is mended. The mode is not stored, so it cannot disagree with the parts.
+// state damaged, and be removed before it is repaired. The mode is not stored, so it cannot disagree with the parts.
 type mode uint16
 
 const (
-	modeEnrolling mode = 1 << iota // package belonging gives the member no part in Raft
-	modeHealing                    // it takes part, but Config.Peers is still adding it
-	modeMending                    // its state is damaged (repairing.go)
-	modeRestoring                  // a backup passes through the log (restores.go)
-	modeRefusing                   // it gives its program no answers (refusing.go)
-	modeLeaving                    // it was removed, but may still be needed for a vote
-	modeHalted                     // it has lost data, and ends when that is stored (losses.go)
-	modeEnded                      // the engine has forgotten it
+	modeEnrolling  mode = 1 << iota // package belonging gives the member no part in Raft
+	modeBeingAdded                  // it takes part, but Config.Peers is still adding it
+	modeRepairing                   // its state is damaged (repairing.go)
+	modeRestoring                   // a backup passes through the log (restores.go)
+	modeRefusing                    // it gives its program no answers (refusing.go)
+	modeLeaving                     // it was removed, but may still be needed for a vote
+	modeHalted                      // it has lost data, and ends when that is stored (losses.go)
+	modeEnded                       // the engine has forgotten it
 
 	modeServing mode = 0 // none of them, so it permits everything
 	withoutRaft      = modeEnrolling | modeHalted | modeEnded
@@ -48,19 +48,19 @@ const (
 //   - beginToRest: Group.waitsForNothing also waits for a restore, and for a damaged member's health report to expire.
 var forbiddenIn = [...]mode{
 	takeCalls:         modeLeaving | modeEnded,
-	takeOperatorCalls: modeLeaving | modeEnded | modeMending,
-	serveCalls:        withoutRaft | modeHealing | modeMending,
-	proposeOwnCalls:   withoutRaft | modeHealing | modeMending | modeRestoring,
-	proposeForOthers:  modeMending,
+	takeOperatorCalls: modeLeaving | modeEnded | modeRepairing,
+	serveCalls:        withoutRaft | modeBeingAdded | modeRepairing,
+	proposeOwnCalls:   withoutRaft | modeBeingAdded | modeRepairing | modeRestoring,
+	proposeForOthers:  modeRepairing,
 	proposeMarkers:    modeRestoring,
 	takeFrames:        modeHalted | modeEnded,
 	takeTicks:         modeHalted | modeEnded,
 	runRaft:           withoutRaft,
-	beginToRest:       modeMending | modeRestoring,
-	leadProgram:       modeMending | modeRefusing,
+	beginToRest:       modeRepairing | modeRestoring,
+	leadProgram:       modeRepairing | modeRefusing,
 	sendRequests:      modeEnrolling | modeEnded,
 	balanceLeaders:    modeRestoring,
-	useState:          modeMending,
+	useState:          modeRepairing,
 }
 
 // may reports whether the present mode permits an action.
@@ -72,8 +72,8 @@ func (g *Group) in(m mode) bool {
 		m&modeHalted != 0 && g.engine.losses.of(g) != nil ||
 		m&modeEnrolling != 0 && !g.belonging.TakesPart() ||
 		m&modeLeaving != 0 && g.belonging.Phase() == belonging.Leaving ||
-		m&modeHealing != 0 && g.belonging.IsHealing() ||
-		m&modeMending != 0 && g.mending.work != nil ||
+		m&modeBeingAdded != 0 && g.belonging.IsBeingAdded() ||
+		m&modeRepairing != 0 && g.repairing.work != nil ||
 		m&modeRefusing != 0 && g.refusal() != nil ||
 		m&modeRestoring != 0 && g.restores.holdsProposals(&g.node)
 }

@@ -25,18 +25,18 @@ func TestModeForbidsAnAction(t *testing.T) {
 		enter   func(*engineMember)
 		attempt func(*engineMember) (succeeded bool)
 	}{
-		"proposeForOthers, a command":  {leaderWithoutSuccessor, enterMending, appendForwardedCommand},
-		"proposeForOthers, a piece":    {leaderWithoutSuccessor, enterMending, appendForwardedPiece},
+		"proposeForOthers, a command":  {leaderWithoutSuccessor, enterRepair, appendForwardedCommand},
+		"proposeForOthers, a piece":    {leaderWithoutSuccessor, enterRepair, appendForwardedPiece},
 		"proposeMarkers":               {servingLeader, enterRestoring, appendMarker},
 		"takeFrames":                   {servingFollower, enterHalted, answerStatusRequest},
 		"takeTicks":                    {enrollingMember, enterHalted, repeatIntroduction},
 		"runRaft":                      {servingLeader, enterHalted, sendTimeoutNow},
-		"beginToRest":                  {servingFollower, enterMending, restOnRequest},
-		"leadProgram, the view":        {servingLeader, enterMending, showLeadership},
-		"leadProgram, a bound call":    {servingLeader, enterMending, acceptBoundCommand},
+		"beginToRest":                  {servingFollower, enterRepair, restOnRequest},
+		"leadProgram, the view":        {servingLeader, enterRepair, showLeadership},
+		"leadProgram, a bound call":    {servingLeader, enterRepair, acceptBoundCommand},
 		"sendRequests, a cancellation": {servingFollower, enterEnded, sendCancellation},
 		"balanceLeaders":               {servingLeader, enterRestoring, handOverForBalance},
-		"useState":                     {servingFollower, enterMending, reportAppliedIndex},
+		"useState":                     {servingFollower, enterRepair, reportAppliedIndex},
 	} {
 		t.Run(name, func(t *testing.T) {
 			assert.True(t, tt.attempt(tt.start(t)), "outside the mode")
@@ -83,8 +83,8 @@ func (m *engineMember) acknowledgeLog() {
 	m.settle()
 }
 
-func enterMending(m *engineMember) {
-	m.event(func(e *Engine) { e.StateDamaged(m.g, &Damage{Cause: raft.ErrDataLoss}) })
+func enterRepair(m *engineMember) {
+	m.event(func(e *Engine) { e.StateCorrupt(m.g, &Corruption{Cause: raft.ErrDataLoss}) })
 }
 
 func enterRestoring(m *engineMember) {

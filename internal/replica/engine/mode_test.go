@@ -14,7 +14,7 @@ import (
 func TestModeDecidesWhatHappensToACall(t *testing.T) {
 	cause := errors.New("the cause")
 	enter := map[mode]func(*engineMember){
-		modeMending: func(m *engineMember) { m.event(func(e *Engine) { e.StateDamaged(m.g, &Damage{Cause: cause}) }) },
+		modeRepairing: func(m *engineMember) { m.event(func(e *Engine) { e.StateCorrupt(m.g, &Corruption{Cause: cause}) }) },
 		modeRestoring: func(m *engineMember) {
 			m.in.Calls = []GroupCall{{Group: m.g, Call: NewPiece(wire.Piece{ID: 1})}}
 		},
@@ -27,14 +27,14 @@ func TestModeDecidesWhatHappensToACall(t *testing.T) {
 		mode                         mode
 		command, read, operatorsRead string
 	}{
-		"serving":             {modeServing, begins, begins, begins},
-		"mending":             {modeMending, waits, waits, fails},
-		"restoring":           {modeRestoring, waits, begins, begins},
-		"leaving":             {modeLeaving, fails, fails, fails},
-		"halted":              {modeHalted, waits, waits, waits},
-		"ended":               {modeEnded, fails, fails, fails},
-		"mending and leaving": {modeMending | modeLeaving, fails, fails, fails},
-		"mending and halted":  {modeMending | modeHalted, waits, waits, fails},
+		"serving":               {modeServing, begins, begins, begins},
+		"repairing":             {modeRepairing, waits, waits, fails},
+		"restoring":             {modeRestoring, waits, begins, begins},
+		"leaving":               {modeLeaving, fails, fails, fails},
+		"halted":                {modeHalted, waits, waits, waits},
+		"ended":                 {modeEnded, fails, fails, fails},
+		"repairing and leaving": {modeRepairing | modeLeaving, fails, fails, fails},
+		"repairing and halted":  {modeRepairing | modeHalted, waits, waits, fails},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newEngineMember(t)

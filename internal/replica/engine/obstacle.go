@@ -41,7 +41,7 @@ func (g *Group) Obstacle() (o Obstacle) {
 	o.Leaderless = v.Leader == raft.None
 	o.Lacks = o.Leaderless || v.Commit < v.Last || signs.Unfit() && signs&^health.Obstructed != health.Full
 	o.Starting = o.Leaderless && g.leader.since <= g.belonging.BeganAt() && e.now < g.belonging.BeganAt()+startTicks
-	usesEntries := o.NoState == nil && !g.mending.discards()
+	usesEntries := o.NoState == nil && !g.repairing.discards()
 	o.Receiving = stores || g.getsSnapshot(v, signs) || usesEntries && g.carriesEntries(v)
 	o.Comparing = g.verifying.work != nil && g.verifying.work.Busy()
 	o.SaveHangs = s.saving && signs.Has(health.NoSnapshot)

@@ -113,9 +113,9 @@ type Task struct {
 	Assemble *Assembly
 	// Reserve, unless it is nil, is the number of bytes to reserve on the disk for a restore. It is a task of its own.
 	Reserve *int64
-	// Mends is the damage that Restore repairs, or nil. The runner then calls Engine.Mended or Engine.StateDamaged.
+	// Repairs is the damage that Restore repairs, or nil. The runner then calls Engine.Repaired or Engine.StateCorrupt.
 	// If it has reported other damage meanwhile, it discards the task.
-	Mends *Damage
+	Repairs *Corruption
 	// Resume has a task of its own.
 	Resume *Resumption
 }

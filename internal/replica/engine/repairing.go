@@ -19,8 +19,8 @@ import (
 // commands. Meanwhile it asks the others for a snapshot (repairing_search.go), and holds back the entries after that one.
 // docs/develop/proofs-replica.md says why this is safe.
 
-// Damage says why the state of a member cannot be used. It matches raft.ErrDataLoss.
-type Damage struct {
+// Corruption says why the state of a member cannot be used. It matches raft.ErrDataLoss.
+type Corruption struct {
 	Cause error
 	// Mark is the file that remembers the damage. It is empty if each start finds the damage again.
 	Mark string
@@ -32,31 +32,31 @@ type Damage struct {
 	Rejected bool
 }
 
-func (d *Damage) Error() string {
+func (d *Corruption) Error() string {
 	return fmt.Sprintf("replica: the state of this member is corrupt: %v", d.Cause)
 }
 
 // Unwrap returns the cause and raft.ErrDataLoss.
-func (d *Damage) Unwrap() []error { return []error{d.Cause, raft.ErrDataLoss} }
+func (d *Corruption) Unwrap() []error { return []error{d.Cause, raft.ErrDataLoss} }
 
-// StoreDamage is an effect: let the runner store its damage, then call Engine.DamageStored.
-type StoreDamage struct{ Group *Group }
+// StoreCorruption is an effect: let the runner store its damage, then call Engine.CorruptionStored.
+type StoreCorruption struct{ Group *Group }
 
-func (StoreDamage) isEffect() {}
+func (StoreCorruption) isEffect() {}
 
-// mending is the part of a group that replaces a damaged state.
-type mending struct {
-	work *mendWork // nil unless the state is damaged
-	flaw *flaw     // nil unless the member serves with a flaw (repairing_flaws.go)
+// repairing is the part of a group that replaces a damaged state.
+type repairing struct {
+	work *repairWork // nil unless the state is damaged
+	flaw *flaw       // nil unless the member serves with a flaw (repairing_flaws.go)
 	// attempts counts the recent transfers and repeated restores. Each doubles the pause before the next one.
 	attempts failure
 	// membersAt is the index of the members that the log holds (repairing_members.go).
 	membersAt uint64
 }
 
-type mendWork struct {
+type repairWork struct {
 	search
-	damage *Damage
+	corruption *Corruption
 	// The next attempt to store the damage is at the tick storeAt. triedStoring is set once one has ended.
 	storeAt      uint64
 	triedStoring bool
@@ -80,7 +80,7 @@ type mendWork struct {
 
 const (
 	// mostTaken limits how much the log of a damaged member grows. It cannot be cut, and must leave room for the snapshot.
-	// See mending.mayRefuse for the exceptions.
+	// See repairing.mayRefuse for the exceptions.
 	mostTaken = 16 << 20
 	// After so many attempts that have repaired nothing, a member no longer counts on the next one.
 	mostAttempts = 3
@@ -91,12 +91,12 @@ const (
 	never        = math.MaxUint64
 )
 
-func newMendWork(d *Damage) *mendWork {
+func newRepairWork(d *Corruption) *repairWork {
 	if d == nil {
 		return nil
 	}
-	return &mendWork{
-		damage:     d,
+	return &repairWork{
+		corruption: d,
 		unrestored: d.Unrestored,
 		rejected:   d.Rejected,
 		outOfReach: map[uint64]uint64{},
@@ -105,9 +105,9 @@ func newMendWork(d *Damage) *mendWork {
 }
 
 // discards reports whether the runner will discard the next entries.
-func (m *mending) discards() bool { return m.work != nil && !m.work.restoring }
+func (m *repairing) discards() bool { return m.work != nil && !m.work.restoring }
 
-func (m *mending) sign() health.Signs {
+func (m *repairing) sign() health.Signs {
 	if m.work == nil {
 		return 0
 	}
@@ -115,7 +115,7 @@ func (m *mending) sign() health.Signs {
 }
 
 // passable returns the first of these committed entries, as far as they need not wait for the good state.
-func (m *mending) passable(entries []*raftpb.Entry) []*raftpb.Entry {
+func (m *repairing) passable(entries []*raftpb.Entry) []*raftpb.Entry {
 	if m.discards() {
 		if i := slices.IndexFunc(entries, func(e *raftpb.Entry) bool { return e.Index > m.work.upTo }); i >= 0 {
 			return entries[:i]
@@ -124,31 +124,31 @@ func (m *mending) passable(entries []*raftpb.Entry) []*raftpb.Entry {
 	return entries
 }
 
-// DamageContext marks the log record of StateDamaged, so that a handler can recognize it.
+// DamageContext marks the log record of StateCorrupt, so that a handler can recognize it.
 type DamageContext struct{ context.Context }
 
-// StateDamaged is called when the runner has begun to discard its tasks, or has failed to restore a good state.
-func (e *Engine) StateDamaged(g *Group, d *Damage) {
+// StateCorrupt is called when the runner has begun to discard its tasks, or has failed to restore a good state.
+func (e *Engine) StateCorrupt(g *Group, d *Corruption) {
 	if g.in(modeEnded) {
 		return
 	}
-	former := g.mending.work
-	g.mending.work = newMendWork(d)
+	former := g.repairing.work
+	g.repairing.work = newRepairWork(d)
 	if d.Unrestored != nil && !d.Rejected {
-		g.logAttempt(g.mending.attempts.count, slog.LevelError, "the repair of this member's corrupt state has failed; "+
+		g.logAttempt(g.repairing.attempts.count, slog.LevelError, "the repair of this member's corrupt state has failed; "+
 			"it keeps the snapshot, and tries again: check the disk and its free space", "err", d.Cause)
-		g.mending.work.triedWhileFull = e.full != nil
+		g.repairing.work.triedWhileFull = e.full != nil
 	} else {
 		g.logger.ErrorContext(DamageContext{context.Background()},
 			"the state of this member is corrupt; it serves no requests until it is repaired with a snapshot from another "+
 				"member: check the disk", "err", d.Cause)
 	}
-	g.mending.flaw = nil
+	g.repairing.flaw = nil
 	if former != nil {
-		g.mending.work.taken = former.taken
+		g.repairing.work.taken = former.taken
 	}
-	g.mending.store(&g.node)
-	why := g.mending.refusal()
+	g.repairing.store(&g.node)
+	why := g.repairing.refusal()
 	g.restores.drop(&g.node)
 	g.restores.end(why)
 	g.calls.refuseSome(base.ErrDeposed, isBound)
@@ -172,16 +172,16 @@ func (g *Group) announceHealth() {
 	}
 }
 
-func (m *mending) store(n *node) {
+func (m *repairing) store(n *node) {
 	if w := m.work; n.engine.now >= w.storeAt {
 		w.storeAt = never
-		n.engine.out.Effects = append(n.engine.out.Effects, StoreDamage{Group: n.group})
+		n.engine.out.Effects = append(n.engine.out.Effects, StoreCorruption{Group: n.group})
 	}
 }
 
-// DamageStored handles the end of an effect StoreDamage.
-func (e *Engine) DamageStored(g *Group, err error) {
-	w := g.mending.work
+// CorruptionStored handles the end of an effect StoreCorruption.
+func (e *Engine) CorruptionStored(g *Group, err error) {
+	w := g.repairing.work
 	if g.in(modeEnded) || w == nil {
 		return
 	}
@@ -195,9 +195,9 @@ func (e *Engine) DamageStored(g *Group, err error) {
 	w.triedStoring = true
 }
 
-// tickMending is called at each tick of a damaged member. It may end the group.
-func (g *Group) tickMending() {
-	e, m := g.engine, &g.mending
+// tickRepair is called at each tick of a damaged member. It may end the group.
+func (g *Group) tickRepair() {
+	e, m := g.engine, &g.repairing
 	m.store(&g.node)
 	if !g.health.Busy(e.now) {
 		g.observe() // the others must learn of the damage
@@ -206,7 +206,7 @@ func (g *Group) tickMending() {
 	switch {
 	case !m.discards() || m.work.resuming:
 	case g.isAlone() && m.work.triedStoring && (m.work.rejected || !m.work.countsOnUnrestored(&g.node, &g.snapshots)):
-		e.end(g, m.work.damage.Alone())
+		e.end(g, m.work.corruption.Alone())
 	case g.leader.isSelf && !m.mayLead(&g.node):
 		corehooks.Of(g.rn).StepDown()
 	case m.work.isIdle(&g.snapshots) && m.work.countsOnUnrestored(&g.node, &g.snapshots):
@@ -231,13 +231,13 @@ func (g *Group) noteOutOfReach() {
 	}
 	g.rn.WithProgress(func(p raft.PeerStatus) {
 		if p.Next <= g.retention.begin.index {
-			g.mending.work.outOfReach[p.ID] = now + giveWayTicks
+			g.repairing.work.outOfReach[p.ID] = now + giveWayTicks
 		}
 	})
 }
 
 // mayLead reports whether a member with a good state may need entries that only this one can give it.
-func (m *mending) mayLead(n *node) bool {
+func (m *repairing) mayLead(n *node) bool {
 	w := m.work
 	mayHelp := func(id uint64) bool {
 		return w.answers[id] != alsoDamaged && w.answers[id] != unheard && n.engine.now >= w.outOfReach[id]
@@ -248,7 +248,7 @@ func (m *mending) mayLead(n *node) bool {
 }
 
 // admit decides whether a damaged member takes a message, and counts its entries.
-func (m *mending) admit(n *node, s *snapshots, message *raftpb.Message, isNeeded neededFunc) (admitted bool) {
+func (m *repairing) admit(n *node, s *snapshots, message *raftpb.Message, isNeeded neededFunc) (admitted bool) {
 	switch message.Type {
 	case raftpb.MsgTimeoutNow:
 		return false
@@ -280,7 +280,7 @@ func (m *mending) admit(n *node, s *snapshots, message *raftpb.Message, isNeeded
 // it commits only if a follower stores all of it. A refusal would block that restore and each later command for good.
 //
 // The price is that only the disk limits such a log. If the others are a majority, there is no need to pay it.
-func (m *mending) mayRefuse(n *node, leader uint64, isNeeded neededFunc) bool {
+func (m *repairing) mayRefuse(n *node, leader uint64, isNeeded neededFunc) bool {
 	switch w := m.work; {
 	case w.answers[leader] == behind: // it may need this member to commit the entries that its snapshot must include
 		return false
@@ -304,7 +304,7 @@ func (g *Group) isNeeded(isOut func(health.Signs) bool) bool {
 }
 
 // discarded is called for each entry that the runner will discard.
-func (m *mending) discarded(n *node, e *raftpb.Entry) {
+func (m *repairing) discarded(n *node, e *raftpb.Entry) {
 	if e.Index <= n.applying.replayed.last {
 		m.work.replayed += int64(len(e.Data))
 	}
@@ -312,14 +312,14 @@ func (m *mending) discarded(n *node, e *raftpb.Entry) {
 
 // installGood gives the runner the good snapshot, once it has got all entries up to there.
 func (g *Group) installGood() (installed bool) {
-	w := g.mending.work
-	if !g.mending.discards() || w.file == nil || w.file != g.snapshots.received || w.file.Index != g.applying.index {
+	w := g.repairing.work
+	if !g.repairing.discards() || w.file == nil || w.file != g.snapshots.received || w.file.Index != g.applying.index {
 		return false
 	}
 	info := *w.file
 	info.LogBytes = g.retention.total
 	g.counts.Received++
-	g.mending.restore(&g.node, &info)
+	g.repairing.restore(&g.node, &info)
 	g.snapshots.keepGood(&g.node, &info)
 	g.retention.saved(&info)
 	if g.engine.full != nil {
@@ -330,34 +330,34 @@ func (g *Group) installGood() (installed bool) {
 }
 
 // restore lets the runner restore the snapshot of another member. That ends any damage.
-func (m *mending) restore(n *node, info *base.SnapshotInfo) {
-	var mends *Damage
+func (m *repairing) restore(n *node, info *base.SnapshotInfo) {
+	var mends *Corruption
 	if m.discards() {
-		mends = m.work.damage
+		mends = m.work.corruption
 		m.work.restoring = true
 		if m.work.donor != raft.None {
 			n.sendNumbers(m.work.donor, wire.FrameAskState, wire.Numbers{})
 		}
 	}
-	n.engine.out.Tasks = append(n.engine.out.Tasks, Task{Group: n.group, Restore: info, Mends: mends})
+	n.engine.out.Tasks = append(n.engine.out.Tasks, Task{Group: n.group, Restore: info, Repairs: mends})
 }
 
-// Mended is called when the machine has the good state at an index durably.
-func (e *Engine) Mended(g *Group, index uint64) {
+// Repaired is called when the machine has the good state at an index durably.
+func (e *Engine) Repaired(g *Group, index uint64) {
 	if g.in(modeEnded) {
 		return
 	}
 	g.logger.Info("this member's corrupt state has been repaired", "index", index)
 	g.snapshots.restored(index)
 	// Such a log may have left little disk space. After a restart, only the next write would show that.
-	if w := g.mending.work; w != nil && w.taken+w.replayed > e.snapshotInterval(e.cfg.MostTaken) {
+	if w := g.repairing.work; w != nil && w.taken+w.replayed > e.snapshotInterval(e.cfg.MostTaken) {
 		g.compactUpTo(index)
 	}
-	g.endMending()
+	g.endRepair()
 }
 
-func (g *Group) endMending() {
-	g.mending.work = nil
+func (g *Group) endRepair() {
+	g.repairing.work = nil
 	g.forgetFailedReads()
 	if g.engine.full != nil {
 		g.freeLog() // this member could take no snapshot when the log became full

@@ -16,7 +16,7 @@ type flaw struct {
 	turn                int
 }
 
-// BeginRepair is an effect: report the cause to the runner as damage, because another member can mend it.
+// BeginRepair is an effect: report the cause to the runner as damage, because another member can repair it.
 type BeginRepair struct {
 	Group *Group
 	Cause error
@@ -26,9 +26,9 @@ func (BeginRepair) isEffect() {}
 
 // StateFlawed implements replica.Member.ReportFlaw.
 func (e *Engine) StateFlawed(g *Group, cause error) {
-	m := &g.mending
+	m := &g.repairing
 	switch {
-	case g.in(modeMending | modeEnded):
+	case g.in(modeRepairing | modeEnded):
 	case cause != nil && m.flaw != nil:
 		m.flaw.cause = cause
 	case cause != nil:

@@ -58,15 +58,15 @@ func LoggedMembers(log *raftlog.Group) *base.SnapshotInfo {
 
 // logMembers stores the members of the newest snapshot, if the log was cut beyond the stored ones.
 func (g *Group) logMembers() error {
-	if g.retention.begin.index <= g.mending.membersAt || g.in(modeEnded) {
+	if g.retention.begin.index <= g.repairing.membersAt || g.in(modeEnded) {
 		return nil
 	}
 	if stored := LoggedMembers(g.log); stored != nil && stored.Index >= g.retention.begin.index {
-		g.mending.membersAt = stored.Index
+		g.repairing.membersAt = stored.Index
 		return nil
 	}
 	info := g.snapshots.newest()
-	g.mending.membersAt = info.Index
+	g.repairing.membersAt = info.Index
 	err := g.engine.batch().CreateSnapshot(g.log, info.Index, info.Members.Conf, g.snapshots.encodeMembers(*info.Members))
 	if err != nil && !errors.Is(err, raft.ErrSnapOutOfDate) { // an earlier version has received this snapshot
 		return fmt.Errorf("replica: storing the cluster membership: %w", err)
@@ -75,7 +75,7 @@ func (g *Group) logMembers() error {
 }
 
 // withMembers returns the record for a received snapshot that replaces the log.
-func (m *mending) withMembers(s *snapshots, record *raftpb.Snapshot) *raftpb.Snapshot {
+func (m *repairing) withMembers(s *snapshots, record *raftpb.Snapshot) *raftpb.Snapshot {
 	info := s.find(record.GetMetadata())
 	if info == nil {
 		return record

@@ -12,19 +12,19 @@ import (
 type Resumption struct {
 	Log  *raftlog.Group
 	Last uint64
-	// From is the snapshot to restore first, or nil. With a snapshot, the answer is Engine.Mended or Engine.StateDamaged.
+	// From is the snapshot to restore first, or nil. With a snapshot, the answer is Engine.Repaired or Engine.StateCorrupt.
 	From *base.SnapshotInfo
 }
 
 // resumeTicks lie between two attempts.
 const resumeTicks = 10 * ElectionTicks
 
-func (w *mendWork) mayResume(n *node, s *snapshots) bool {
-	due := w.damage.Resumable && w.triedStoring && n.engine.now >= w.resumeAt
+func (w *repairWork) mayResume(n *node, s *snapshots) bool {
+	due := w.corruption.Resumable && w.triedStoring && n.engine.now >= w.resumeAt
 	return w.isIdle(s) && due && !w.mayFindDonor(n)
 }
 
-func (w *mendWork) resume(n *node, from *base.SnapshotInfo) {
+func (w *repairWork) resume(n *node, from *base.SnapshotInfo) {
 	w.resuming = true
 	w.upTo = n.applying.index
 	n.engine.out.Tasks = append(n.engine.out.Tasks, Task{Group: n.group, Resume: &Resumption{Log: n.log, Last: w.upTo, From: from}})
@@ -37,15 +37,15 @@ func (e *Engine) Resumed(g *Group, index uint64) {
 	}
 	g.logger.Warn("no member can supply a snapshot to repair this member's corrupt state; resuming from the last "+
 		"state that the local state machine committed to disk", "index", index)
-	if g.mending.discards() { // otherwise a snapshot of the leader follows
+	if g.repairing.discards() { // otherwise a snapshot of the leader follows
 		g.snapshots.resumedAt(index)
 	}
-	g.endMending()
+	g.endRepair()
 }
 
 // NotResumed is called when a Resumption has failed.
 func (e *Engine) NotResumed(g *Group, err error) {
-	w := g.mending.work
+	w := g.repairing.work
 	if g.in(modeEnded) || w == nil {
 		return
 	}

@@ -60,7 +60,7 @@ func (w *search) mayFindDonor(n *node) bool {
 }
 
 // seek takes the next step towards a good snapshot.
-func (m *mending) seek(n *node, s *snapshots) {
+func (m *repairing) seek(n *node, s *snapshots) {
 	w, e := &m.work.search, n.engine
 	switch {
 	case w.file != nil && w.file != s.received: // a transfer from the leader has taken its place
@@ -112,12 +112,12 @@ func (w *search) askNext(n *node, s *snapshots) {
 }
 
 // awaits reports whether this member waits for an answer from another one.
-func (m *mending) awaits(from uint64) bool {
+func (m *repairing) awaits(from uint64) bool {
 	return m.discards() && m.work.donor == from && m.work.offeredIn == 0
 }
 
 // answered handles a FrameNoState.
-func (m *mending) answered(from uint64, answer prospect, now uint64) {
+func (m *repairing) answered(from uint64, answer prospect, now uint64) {
 	if m.flaw.awaits(from) {
 		m.flaw.answered(answer, now)
 	}
@@ -136,7 +136,7 @@ func (m *mending) answered(from uint64, answer prospect, now uint64) {
 }
 
 // offered handles a FrameState.
-func (m *mending) offered(n *node, s *snapshots, f *wire.Frame) {
+func (m *repairing) offered(n *node, s *snapshots, f *wire.Frame) {
 	index, term, donorTerm := f.Numbers.Three()
 	if m.flaw.awaits(f.From) {
 		m.flaw.offered(n)
@@ -157,15 +157,15 @@ func (m *mending) offered(n *node, s *snapshots, f *wire.Frame) {
 }
 
 // countAttempt begins the pause before the next attempt.
-func (m *mending) countAttempt(now uint64) {
+func (m *repairing) countAttempt(now uint64) {
 	if m.attempts.sign(now) == 0 {
 		m.attempts.forget()
 	}
-	m.attempts.tried(health.Damaged, now, m.work.damage)
+	m.attempts.tried(health.Damaged, now, m.work.corruption)
 }
 
 // transferEnded is called with the result of each transfer to this member.
-func (m *mending) transferEnded(err error) {
+func (m *repairing) transferEnded(err error) {
 	if m.work != nil {
 		m.work.tooLarge, _ = errors.AsType[*base.NoRoomError](err)
 	}
@@ -173,7 +173,7 @@ func (m *mending) transferEnded(err error) {
 
 // roomWasMade ends the pause after an attempt on a full disk. The count stays, because a transfer that fills the disk
 // by itself would otherwise end its own pause again and again.
-func (m *mending) roomWasMade(now uint64) {
+func (m *repairing) roomWasMade(now uint64) {
 	if m.work != nil && m.work.triedWhileFull {
 		m.work.tooLarge = nil
 		m.attempts.retryAt = min(m.attempts.retryAt, now)
@@ -181,7 +181,7 @@ func (m *mending) roomWasMade(now uint64) {
 }
 
 // fetched is called when the file that a FrameState has offered is durable.
-func (m *mending) fetched(n *node, s *snapshots) {
+func (m *repairing) fetched(n *node, s *snapshots) {
 	if m.discards() && m.work.offeredIn != 0 && m.work.upTo == s.received.Index {
 		m.work.file = s.received
 		m.work.commitFile(n)

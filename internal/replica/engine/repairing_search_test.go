@@ -31,15 +31,15 @@ func TestMendingGivesUpAFileThatIsReplaced(t *testing.T) {
 	for name, replaced := range map[string]bool{"replaced": true, "still there": false} {
 		t.Run(name, func(t *testing.T) {
 			m := servingFollower(t)
-			enterMending(m)
+			enterRepair(m)
 			m.settle()
-			w := &m.g.mending.work.search
+			w := &m.g.repairing.work.search
 			w.donor, w.offeredIn, w.file = 2, 6, &base.SnapshotInfo{Index: 9, Term: 5, Members: m.g.members}
 			m.g.snapshots.received = w.file
 			if replaced {
 				m.g.snapshots.received = &base.SnapshotInfo{Index: 12, Term: 5, Members: m.g.members}
 			}
-			m.event(func(*Engine) { m.g.mending.seek(&m.g.node, &m.g.snapshots) })
+			m.event(func(*Engine) { m.g.repairing.seek(&m.g.node, &m.g.snapshots) })
 			m.step()
 			require.Equal(t, replaced, w.file == nil)
 			require.Equal(t, replaced, w.donor == raft.None)

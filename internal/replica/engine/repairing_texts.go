@@ -21,7 +21,7 @@ const salvage = `if you use raftsql, stop all members, run "raftsql export --sal
 	"and restore the exported file in a new cluster"
 
 // Remedies says how to go on with the files of this member.
-func (d *Damage) Remedies() string {
+func (d *Corruption) Remedies() string {
 	text := "put back an intact copy of the state machine's files (recent enough that the Raft log still has all later entries)"
 	if d.Mark != "" {
 		text += ", delete " + d.Mark
@@ -30,7 +30,7 @@ func (d *Damage) Remedies() string {
 }
 
 // Alone returns the error of a member that has no other one to ask.
-func (d *Damage) Alone() error {
+func (d *Corruption) Alone() error {
 	return fmt.Errorf("%w. The cluster has no other member to copy an intact state from. To repair this member, "+
 		"%s. Alternatively, replace the cluster with a new one, and restore a backup", d, d.Remedies())
 }
@@ -46,21 +46,21 @@ func (f *flaw) explain() string {
 }
 
 // refusal returns the error of a call that does not wait for the repair.
-func (m *mending) refusal() error {
-	return fmt.Errorf("%w: use another member, or try again when this one is ready", m.work.damage)
+func (m *repairing) refusal() error {
+	return fmt.Errorf("%w: use another member, or try again when this one is ready", m.work.corruption)
 }
 
 // explain says what a damaged member waits for.
-func (m *mending) explain(n *node, s *snapshots, unsynced int) string {
-	return fmt.Sprintf("the state of this member is corrupt (%v), and %s", m.work.damage.Cause, m.work.outlook(n, s, unsynced))
+func (m *repairing) explain(n *node, s *snapshots, unsynced int) string {
+	return fmt.Sprintf("the state of this member is corrupt (%v), and %s", m.work.corruption.Cause, m.work.outlook(n, s, unsynced))
 }
 
-func (w *mendWork) outlook(n *node, s *snapshots, unsynced int) string {
+func (w *repairWork) outlook(n *node, s *snapshots, unsynced int) string {
 	const wait = ": wait for the repair, and check this member's disk"
 	switch {
 	case w.file != nil && n.engine.full != nil && !n.engine.own.Obstructed: // the snapshot waits for any entries that the log has refused
 		return "it is restoring a snapshot from another member, but its disk is full: if this persists, " + s.adviseRoom(unsynced, 0, w.file.Size)
-	case !w.restoring && w.unrestored != nil && oserr.NoRoom(w.damage.Cause):
+	case !w.restoring && w.unrestored != nil && oserr.NoRoom(w.corruption.Cause):
 		return "it has an intact snapshot, but lacks the disk space to restore it: " + s.adviseRoom(unsynced, 0, w.unrestored.Size) +
 			". If the state needs more space than its snapshot, free that much more"
 	case w.restoring || w.file != nil || w.countsOnUnrestored(n, s) && !w.rejected:
@@ -87,7 +87,7 @@ func (w *mendWork) outlook(n *node, s *snapshots, unsynced int) string {
 	}
 	return fmt.Sprintf("no member can supply an intact snapshot; %s. If this persists, stop this member, %s; "+
 		"or use Recover on an intact member, which loses the log entries that it lacks; or restore a backup in a new cluster",
-		strings.Join(reasons, "; "), w.damage.Remedies())
+		strings.Join(reasons, "; "), w.corruption.Remedies())
 }
 
 // adviseRoom says how much disk space a repair needs: for the bytes to fetch, for the state if the machine restores it

@@ -12,14 +12,14 @@ import (
 
 // NotRestored is called when the runner has discarded a Task.Restore, because it had found damage before.
 func (e *Engine) NotRestored(g *Group, info *base.SnapshotInfo) {
-	if w := g.mending.work; !g.in(modeEnded) && w != nil {
+	if w := g.repairing.work; !g.in(modeEnded) && w != nil {
 		w.unrestored, w.rejected = info, false
 	}
 }
 
 // countsOnUnrestored reports whether the next attempt should use the snapshot that this member has. One that the machine
 // has rejected is tried only if no other one arrives.
-func (w *mendWork) countsOnUnrestored(n *node, s *snapshots) bool {
+func (w *repairWork) countsOnUnrestored(n *node, s *snapshots) bool {
 	if w.unrestored == nil || w.unrestored.Index > n.applying.index {
 		return false
 	}
@@ -29,13 +29,13 @@ func (w *mendWork) countsOnUnrestored(n *node, s *snapshots) bool {
 }
 
 // isIdle reports whether no other member is being asked, and no snapshot is being received or written.
-func (w *mendWork) isIdle(s *snapshots) bool {
+func (w *repairWork) isIdle(s *snapshots) bool {
 	return w.donor == raft.None && s.fetching == nil && !s.saving
 }
 
 // restoreAgain lets the runner restore that snapshot, once the pause after the last attempt is over.
 func (g *Group) restoreAgain() {
-	m, w := &g.mending, g.mending.work
+	m, w := &g.repairing, g.repairing.work
 	if g.engine.now < m.attempts.retryAt {
 		return
 	}

@@ -150,7 +150,7 @@ func (g *Group) waitsForNothing() bool {
 		!g.share.waits &&
 		!g.snapshots.busy() &&
 		g.may(beginToRest) &&
-		g.mending.flaw == nil
+		g.repairing.flaw == nil
 }
 
 // askedToRest handles a FrameRest. This member rests if it has the same log as the leader.

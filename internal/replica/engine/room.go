@@ -37,7 +37,7 @@ func (e *Engine) SetFull(why error) {
 		} else if long {
 			g.snapshots.failure.forget()
 			g.restores.retry(e.now)
-			g.mending.roomWasMade(e.now)
+			g.repairing.roomWasMade(e.now)
 		}
 		e.touch(g)
 	}

@@ -67,7 +67,7 @@ func (s *snapshots) frugalInterval(e *Engine, interval int64) int64 {
 
 // fetchNeedsRoom reports whether a file arrives that will replace the log anyway.
 func (g *Group) fetchNeedsRoom() bool {
-	return g.snapshots.frugal != nil && g.snapshots.fetching != nil && !g.in(modeMending)
+	return g.snapshots.frugal != nil && g.snapshots.fetching != nil && !g.in(modeRepairing)
 }
 
 func (g *Group) makeRoomForFetch() {
@@ -174,7 +174,7 @@ func (s *snapshots) endShedding(n *node, saved *base.SnapshotInfo, err error) (s
 // takeUninstalled returns FetchSnapshot.Discard. The file of a damaged member may be the last intact copy.
 func (s *snapshots) takeUninstalled(n *node) *base.SnapshotInfo {
 	info := s.received
-	if s.frugal == nil || info == nil || n.mending.discards() || info.Index <= n.rn.BasicStatus().Commit {
+	if s.frugal == nil || info == nil || n.repairing.discards() || info.Index <= n.rn.BasicStatus().Commit {
 		return nil
 	}
 	s.received = nil
@@ -199,7 +199,7 @@ func (s *snapshots) appended(entries []*raftpb.Entry, handed uint64) {
 func (g *Group) machineNeedsRoom() bool {
 	s := &g.snapshots
 	switch {
-	case s.frugal == nil || g.mending.discards():
+	case s.frugal == nil || g.repairing.discards():
 		return false
 	case len(s.restoring) > 0:
 		return g.engine.hasLess(littleRoom + s.restoring[0].Size)

@@ -37,7 +37,7 @@ func TestFrugalFetchDiscardsOnlyAUselessFile(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := servingFollower(t)
 			if tt.corrupt {
-				enterMending(m)
+				enterRepair(m)
 				m.settle()
 			}
 			m.bePinner(tt.free)

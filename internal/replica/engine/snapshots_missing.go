@@ -47,7 +47,7 @@ func (g *Group) storesWhileMissing(m *raftpb.Message) bool {
 // SnapshotMissing is called if the file of a snapshot was not found. The member may have deleted that itself.
 func (e *Engine) SnapshotMissing(g *Group, info *base.SnapshotInfo) {
 	s := &g.snapshots
-	if newest := s.newest(); g.in(modeEnded|modeMending) || s.missing || newest == nil || newest.Index != info.Index {
+	if newest := s.newest(); g.in(modeEnded|modeRepairing) || s.missing || newest == nil || newest.Index != info.Index {
 		return
 	}
 	g.logger.Error("the newest snapshot file was deleted, and is being written again: find out what deletes this member's files",

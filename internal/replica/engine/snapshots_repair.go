@@ -36,7 +36,7 @@ func (g *Group) prospectFor(least uint64) prospect {
 	switch {
 	case !g.may(useState):
 		return alsoDamaged
-	case g.mending.flaw != nil, g.verifying.isMarked(g.engine.self):
+	case g.repairing.flaw != nil, g.verifying.isMarked(g.engine.self):
 		return unable
 	case s.wholeFrom(least) != nil:
 		return willing
@@ -73,7 +73,7 @@ func (s *snapshots) offerStates(n *node) (offers uint64) {
 	return offers
 }
 
-// keepGood makes the snapshot that mends this member the only one to keep. Its own may hold the damage.
+// keepGood makes the snapshot that repairs this member the only one to keep. Its own may hold the damage.
 func (s *snapshots) keepGood(n *node, info *base.SnapshotInfo) {
 	s.restoring = nil
 	s.refused = nil

@@ -85,7 +85,7 @@ func (s *snapshots) fetch(n *node, f *wire.Frame) (begun bool) {
 	switch {
 	case n.engine.full != nil && !repairs || backsOff:
 		return false // there is no room for the file, or there was none a moment ago
-	case s.hasWhole() && !n.mending.discards():
+	case s.hasWhole() && !n.repairing.discards():
 		return false // the file needs the room of that one
 	case s.fetching != nil && !supersedes(f.Message, s.announced.Message):
 		return false
@@ -131,7 +131,7 @@ func (e *Engine) Fetched(g *Group, wanted, info *base.SnapshotInfo, err error) {
 	if err == nil && g.verifying.isMarked(f.From) {
 		err = errMarkedSender
 	}
-	g.mending.transferEnded(err)
+	g.repairing.transferEnded(err)
 	if err == nil || errors.Is(err, base.ErrSnapshotNotStored) {
 		g.snapshots.failure.tried(health.NoState, e.now, err)
 	}
@@ -145,7 +145,7 @@ func (e *Engine) Fetched(g *Group, wanted, info *base.SnapshotInfo, err error) {
 	g.snapshots.failedFetches = 0
 	g.snapshots.received = info
 	if f.Kind == wire.FrameState {
-		g.mending.fetched(&g.node, &g.snapshots)
+		g.repairing.fetched(&g.node, &g.snapshots)
 		return
 	}
 	g.step(f)

@@ -117,7 +117,7 @@ var errBackupInterrupted = fmt.Errorf("%w, so this backup has failed: take anoth
 // copyForBackup calls Snapshot, and notes the index and the time of that state. The caller must end the job.
 func (m *Member) copyForBackup(ctx context.Context, about *snapshot.Backup) (j *job, failed error) {
 	r := m.runner
-	err := m.seeUndamaged(ctx, forOperator, func() {
+	err := m.seeIntact(ctx, forOperator, func() {
 		j, failed = r.gate.beginJob()
 		if failed != nil {
 			failed = errBackupInterrupted

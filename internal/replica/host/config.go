@@ -104,7 +104,7 @@ func (c *Config) firstProblem(drawsID bool) (problem string) {
 			problem = c.checkMembers(c.Members)
 		}
 		if _, err := disk.ReadFile(disk.Of(c.Dir), identityPath(c.Dir)); problem == "" && errors.Is(err, fs.ErrNotExist) {
-			problem = c.checkFounders(c.Members, c.Join)
+			problem = c.checkInitialMembers(c.Members, c.Join)
 		}
 		if problem == "" && c.Listener == nil {
 			if listen := c.checkPort(c.Listen); listen != "" {
@@ -131,10 +131,10 @@ func (c *Config) checkMembers(members map[uint64]string) string {
 	return ""
 }
 
-// checkFounders returns why no group can begin with these members, or "". Only a member without a
+// checkInitialMembers returns why no group can begin with these members, or "". Only a member without a
 // log needs this check. A member with a log reads the members from there, so an outdated Config
 // does no harm.
-func (c *Config) checkFounders(members map[uint64]string, join bool) string {
+func (c *Config) checkInitialMembers(members map[uint64]string, join bool) string {
 	if problem := c.checkLengths(members); problem != "" {
 		return problem
 	}

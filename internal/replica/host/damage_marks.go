@@ -21,10 +21,10 @@ type marks struct {
 
 // The kinds of marks.
 const (
-	// markDamaged: neither the machine's files nor the snapshots may be used. The file names the cause.
-	markDamaged = "damaged"
-	// markMending: the newest snapshot is from another member, and must be restored.
-	markMending = "mending"
+	// markCorrupt: neither the machine's files nor the snapshots may be used. The file names the cause.
+	markCorrupt = "damaged"
+	// markRepairing: the newest snapshot is from another member, and must be restored.
+	markRepairing = "mending"
 	// markFlawed: the member serves, but its machine has yet to find its whole state good. Only Inspect reads it.
 	markFlawed = "flawed"
 	// markUnsynced: the machine's files may lack commits, although they seem to have them (runner_syncs.go).

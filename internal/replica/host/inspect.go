@@ -39,7 +39,7 @@ func storedStatus(me *Identity, log *raftlog.Group) (engine.Status, error) {
 	if err := me.Get().of(log.ID()); err != nil {
 		s.Warnings = []string{err.Error()} // the log may still be the best one for Recover
 	}
-	for _, mark := range []struct{ kind, warning string }{{markDamaged, string(phrase.Damaged)}, {markFlawed, string(phrase.Flawed) + " is damaged"}} {
+	for _, mark := range []struct{ kind, warning string }{{markCorrupt, string(phrase.Damaged)}, {markFlawed, string(phrase.Flawed) + " is damaged"}} {
 		cause, err := marks{me: me, group: log.ID()}.read(mark.kind)
 		if err != nil {
 			return s, err

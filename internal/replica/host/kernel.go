@@ -124,7 +124,7 @@ func OpenKernel(cfg Config, o KernelOptions) (_ *Kernel, err error) {
 	k := &Kernel{cfg: cfg, many: o.Many, maybeFull: make(chan struct{}, 1), noted: make(chan struct{}, 1)}
 	k.fetchPool.places = cmp.Or(o.MostFetching, mostFetching)
 	o.Log.Logger = cfg.Logger
-	o.Log.OnDamage = func(g *raftlog.Group) { k.worker(g.ID()).Event(func(e *engine.Engine) { e.Damaged(g) }) }
+	o.Log.OnDamage = func(g *raftlog.Group) { k.worker(g.ID()).Event(func(e *engine.Engine) { e.LogCorrupt(g) }) }
 	o.Log.OnMissing = func() { notify.Send(k.maybeFull) }
 	// Open the log first: its file lock also keeps other processes away from the identity file.
 	k.log, err = raftlog.Open(filepath.Join(cfg.Dir, "log"), o.Log)

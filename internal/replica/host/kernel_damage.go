@@ -15,11 +15,11 @@ import (
 
 // open sets up the state, and fills in cfg.Snapshots. If the state is damaged, it also sets cfg.Damage.
 func (r *Runner) open(ctx context.Context, cfg *engine.GroupConfig) error {
-	damaged, err := r.marks.read(markDamaged)
+	damaged, err := r.marks.read(markCorrupt)
 	if err != nil {
 		return err
 	}
-	mending, err := r.marks.read(markMending)
+	repairing, err := r.marks.read(markRepairing)
 	if err != nil {
 		return err
 	}
@@ -30,12 +30,12 @@ func (r *Runner) open(ctx context.Context, cfg *engine.GroupConfig) error {
 	if err = explainSnapshots(r.files.Path(), err); err != nil && !errors.Is(err, base.ErrSnapshotCorrupt) {
 		return err
 	}
-	if damaged != nil && mending == nil && r.resumer() != nil {
-		if alone, _ := isAlone(cfg, usable); alone { // openDamaged reports an error
-			return r.resumeAlone(ctx, cfg, usable, err, r.newDamage(damaged))
+	if damaged != nil && repairing == nil && r.resumer() != nil {
+		if alone, _ := isAlone(cfg, usable); alone { // openCorrupt reports an error
+			return r.resumeAlone(ctx, cfg, usable, err, r.newCorruption(damaged))
 		}
 	}
-	if damaged == nil && mending == nil {
+	if damaged == nil && repairing == nil {
 		cfg.Snapshots, err = r.beginDespite(ctx, err, usable, cfg)
 		return r.endOpen(cfg, usable, "", err)
 	}
@@ -44,19 +44,19 @@ func (r *Runner) open(ctx context.Context, cfg *engine.GroupConfig) error {
 	}
 	newest := newestIfWhole(usable)
 	if damaged != nil {
-		d := r.foundDamage(damaged, markDamaged)
+		d := r.foundCorruption(damaged, markCorrupt)
 		if d.Unrestored, err = r.files.NewestGood(); err != nil {
 			return err
 		}
 		fitsLog := newest != nil && d.Unrestored != nil && d.Unrestored.Index == newest.Index
 		if !fitsLog || r.beginRepair(d, newest) != nil {
-			return r.openDamaged(cfg, usable, d)
+			return r.openCorrupt(cfg, usable, d)
 		}
 	} else if newest == nil {
-		return r.openDamaged(cfg, usable, r.foundDamage(mending, markMending))
+		return r.openCorrupt(cfg, usable, r.foundCorruption(repairing, markRepairing))
 	}
 	cfg.Snapshots = []*base.SnapshotInfo{newest}
-	return r.endOpen(cfg, cfg.Snapshots, markMending, r.resumeRepair(ctx, newest))
+	return r.endOpen(cfg, cfg.Snapshots, markRepairing, r.resumeRepair(ctx, newest))
 }
 
 // newestIfWhole returns the newest snapshot if it holds the state, or else nil.
@@ -73,18 +73,18 @@ func (r *Runner) endOpen(cfg *engine.GroupConfig, usable []*base.SnapshotInfo, m
 		cfg.Snapshots, err = r.shedAtStart(cfg.Snapshots)
 	}
 	failed, inRestore := errors.AsType[*failedRestore](err)
-	waits := inRestore && (mark == markMending || r.unsynced() != nil) && mayPass(err)
+	waits := inRestore && (mark == markRepairing || r.unsynced() != nil) && mayPass(err)
 	if !isLoss(err) && !waits || cfg.Log.Err() != nil {
 		return err
 	}
-	d := r.foundDamage(err, mark)
+	d := r.foundCorruption(err, mark)
 	if inRestore && (r.disk != nil || mark != "") && !errors.Is(err, base.ErrSnapshotCorrupt) {
 		d.Unrestored, d.Rejected, d.Resumable = failed.of, isLoss(err), false
 	}
-	if d.Rejected && mark == markMending && r.files.MarkGood(failed.of) == nil && r.marks.set(markDamaged, mark, err) == nil {
-		d.Mark = r.marks.path(markDamaged) // so that Recover refuses this member
+	if d.Rejected && mark == markRepairing && r.files.MarkGood(failed.of) == nil && r.marks.set(markCorrupt, mark, err) == nil {
+		d.Mark = r.marks.path(markCorrupt) // so that Recover refuses this member
 	}
-	return r.openDamaged(cfg, usable, d)
+	return r.openCorrupt(cfg, usable, d)
 }
 
 // failedRestore is the error of a start that has failed to restore a snapshot.
@@ -156,7 +156,7 @@ func isAlone(cfg *engine.GroupConfig, usable []*base.SnapshotInfo) (bool, error)
 }
 
 // resumeAlone checks the mark of a resumer that has no member to ask.
-func (r *Runner) resumeAlone(ctx context.Context, cfg *engine.GroupConfig, usable []*base.SnapshotInfo, lost error, d *damage) (err error) {
+func (r *Runner) resumeAlone(ctx context.Context, cfg *engine.GroupConfig, usable []*base.SnapshotInfo, lost error, d *corruption) (err error) {
 	cfg.Snapshots, err = r.beginDespite(ctx, lost, usable, cfg)
 	if errors.Is(err, raft.ErrDataLoss) {
 		d.Cause = err
@@ -194,18 +194,18 @@ func (r *Runner) resumeRepair(ctx context.Context, info *base.SnapshotInfo) erro
 	return r.restoreAtStart(ctx, info, r.endRepair)
 }
 
-// foundDamage describes damage that each start finds. mark is the kind of its mark, or "".
-func (r *Runner) foundDamage(cause error, mark string) *damage {
-	d := &damage{Damage: &engine.Damage{Cause: cause}, over: make(chan struct{}), stored: true}
-	d.Resumable = r.resumer() != nil && mark != markMending // otherwise a restore has touched the state
+// foundCorruption describes damage that each start finds. mark is the kind of its mark, or "".
+func (r *Runner) foundCorruption(cause error, mark string) *corruption {
+	d := &corruption{Corruption: &engine.Corruption{Cause: cause}, over: make(chan struct{}), stored: true}
+	d.Resumable = r.resumer() != nil && mark != markRepairing // otherwise a restore has touched the state
 	if mark != "" {
 		d.Mark = r.marks.path(mark)
 	}
 	return d
 }
 
-// openDamaged prepares a member that has no state yet.
-func (r *Runner) openDamaged(cfg *engine.GroupConfig, usable []*base.SnapshotInfo, d *damage) (err error) {
+// openCorrupt prepares a member that has no state yet.
+func (r *Runner) openCorrupt(cfg *engine.GroupConfig, usable []*base.SnapshotInfo, d *corruption) (err error) {
 	if good := d.Unrestored; good != nil {
 		if i := slices.IndexFunc(usable, func(info *base.SnapshotInfo) bool { return info.Index == good.Index }); i >= 0 {
 			d.Unrestored = usable[i] // the engine compares pointers
@@ -218,7 +218,7 @@ func (r *Runner) openDamaged(cfg *engine.GroupConfig, usable []*base.SnapshotInf
 		}
 	}
 	if cfg.Snapshots, err = orLoggedMembers(usable, cfg.Log); err != nil {
-		return fmt.Errorf("%w: %w", d.Damage, err)
+		return fmt.Errorf("%w: %w", d.Corruption, err)
 	}
 	if alone, err := isAlone(cfg, cfg.Snapshots); err != nil {
 		return err
@@ -230,8 +230,8 @@ func (r *Runner) openDamaged(cfg *engine.GroupConfig, usable []*base.SnapshotInf
 		r.diskIndex = 0 // the index is damaged too
 	}
 	r.index.Store(0)
-	r.damage.Store(d)
-	cfg.Damage = d.Damage
+	r.corruption.Store(d)
+	cfg.Corruption = d.Corruption
 	return err
 }
 

@@ -197,7 +197,7 @@ func (m *Member) Read(ctx context.Context, c *engine.Call, f func()) error {
 	switch {
 	case locked && err == nil:
 		err = m.runner.seeLocked(ctx, forProgram, f)
-		if _, damaged := err.(*engine.Damage); damaged {
+		if _, damaged := err.(*engine.Corruption); damaged {
 			err = m.See(ctx, f)
 		}
 	case locked:
@@ -213,8 +213,8 @@ type viewer bool
 
 const forProgram, forOperator viewer = true, false
 
-// seeUndamaged is like See, but does not wait for a repair.
-func (m *Member) seeUndamaged(ctx context.Context, who viewer, f func()) error {
+// seeIntact is like See, but does not wait for a repair.
+func (m *Member) seeIntact(ctx context.Context, who viewer, f func()) error {
 	if err := m.lockState(ctx); err != nil {
 		return err
 	}
@@ -224,7 +224,7 @@ func (m *Member) seeUndamaged(ctx context.Context, who viewer, f func()) error {
 // seeLocked releases the read lock, which the caller has.
 func (r *Runner) seeLocked(ctx context.Context, who viewer, f func()) error {
 	defer r.gate.rUnlock()
-	if err := r.Damage(); err != nil {
+	if err := r.Corruption(); err != nil {
 		return err
 	}
 	if r.readErr != nil {

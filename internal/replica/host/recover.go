@@ -39,7 +39,7 @@ func Recover(dir string, force bool) (r *Recovery, err error) {
 
 // recoverSingle recovers the member of replica.Open. Unlike other hosts of a group, its peers have no reason to run.
 func recoverSingle(me *Identity, log *raftlog.Log, before uint64, force bool) (*Recovery, error) {
-	if err := refuseDamaged(marks{me: me}); err != nil {
+	if err := refuseCorrupt(marks{me: me}); err != nil {
 		return nil, err // a damaged member may be unable to tell its peers
 	}
 	if !force {
@@ -109,7 +109,7 @@ func withLog(dir string, f func(*Identity, *raftlog.Log) error) error {
 // removed members. Unless `before` is 0, it drops the commands from that index on.
 func recoverGroup(me *Identity, log *raftlog.Log, number, before uint64, alone bool) (*Recovery, error) {
 	id, group := me.Get().ID, log.Group(number)
-	if err := refuseDamaged(marks{me: me, group: number}); err != nil {
+	if err := refuseCorrupt(marks{me: me, group: number}); err != nil {
 		return nil, err
 	}
 	files, err := snapshot.OpenDir(me.fs, snapshot.Path(filepath.Dir(me.path), number), number)
@@ -176,13 +176,13 @@ func recoverGroup(me *Identity, log *raftlog.Log, number, before uint64, alone b
 	return result, err
 }
 
-// refuseDamaged keeps a damaged member from expelling those that could mend it.
-func refuseDamaged(m marks) error {
-	cause, err := m.read(markDamaged)
+// refuseCorrupt keeps a damaged member from expelling those that could repair it.
+func refuseCorrupt(m marks) error {
+	cause, err := m.read(markCorrupt)
 	if cause == nil {
 		return err
 	}
-	d := &engine.Damage{Cause: cause, Mark: m.path(markDamaged)}
+	d := &engine.Corruption{Cause: cause, Mark: m.path(markCorrupt)}
 	return fmt.Errorf("%w. This member cannot be recovered while its state is corrupt: choose another member. To "+
 		"repair this member instead, start it together with a healthy member. Alternatively, %s", d, d.Remedies())
 }

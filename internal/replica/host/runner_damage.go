@@ -13,9 +13,9 @@ import (
 	"github.com/raft/raft/internal/sys/notify"
 )
 
-// damage is a period in which a runner keeps all calls away from its machine.
-type damage struct {
-	*engine.Damage
+// corruption is a period in which a runner keeps all calls away from its machine.
+type corruption struct {
+	*engine.Corruption
 	over chan struct{} // closed when the period ends
 
 	mu notify.Mutex // held while files change
@@ -25,23 +25,23 @@ type damage struct {
 	leftovers []string
 }
 
-func (r *Runner) newDamage(cause error) *damage {
-	d := &engine.Damage{Cause: cause, Mark: r.marks.path(markDamaged), Resumable: r.resumer() != nil}
-	return &damage{Damage: d, over: make(chan struct{})}
+func (r *Runner) newCorruption(cause error) *corruption {
+	d := &engine.Corruption{Cause: cause, Mark: r.marks.path(markCorrupt), Resumable: r.resumer() != nil}
+	return &corruption{Corruption: d, over: make(chan struct{})}
 }
 
-// Damage returns why the state cannot be used, or nil.
-func (r *Runner) Damage() error {
-	if d := r.damage.Load(); d != nil {
-		return d.Damage
+// Corruption returns why the state cannot be used, or nil.
+func (r *Runner) Corruption() error {
+	if d := r.corruption.Load(); d != nil {
+		return d.Corruption
 	}
 	return nil
 }
 
-// damageFor is like Damage, but ignores the damage that a task repairs.
-func (r *Runner) damageFor(t *engine.Task) error {
-	if d := r.damage.Load(); d != nil && d.Damage != t.Mends {
-		return d.Damage
+// corruptionFor is like Damage, but ignores the damage that a task repairs.
+func (r *Runner) corruptionFor(t *engine.Task) error {
+	if d := r.corruption.Load(); d != nil && d.Corruption != t.Repairs {
+		return d.Corruption
 	}
 	return nil
 }
@@ -51,15 +51,15 @@ func (m *Member) ReportDamage(cause error) { m.runner.ReportDamage(private.Wrap(
 
 // ReportDamage begins a period of damage, unless one lasts. Any goroutine may call it.
 func (r *Runner) ReportDamage(cause error) {
-	d := r.newDamage(cmp.Or(cause, errors.New("the application reported corruption by calling ReportDamage")))
-	r.swapDamage(nil, d, func(e *engine.Engine) { e.StateDamaged(r.group, d.Damage) })
+	d := r.newCorruption(cmp.Or(cause, errors.New("the application reported corruption by calling ReportDamage")))
+	r.swapCorruption(nil, d, func(e *engine.Engine) { e.StateCorrupt(r.group, d.Corruption) })
 }
 
-// swapDamage changes the damage if it is the expected one. The engine learns of all changes in their order.
-func (r *Runner) swapDamage(expected, next *damage, tell func(*engine.Engine)) {
+// swapCorruption changes the damage if it is the expected one. The engine learns of all changes in their order.
+func (r *Runner) swapCorruption(expected, next *corruption, tell func(*engine.Engine)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if swapped := r.damage.CompareAndSwap(expected, next); !swapped {
+	if swapped := r.corruption.CompareAndSwap(expected, next); !swapped {
 		return
 	}
 	r.event(tell)
@@ -77,9 +77,9 @@ func (r *Runner) noteLoss(err error) error {
 	return err
 }
 
-// storeDamage makes any damage durable.
-func (r *Runner) storeDamage() error {
-	d := r.damage.Load()
+// storeCorruption makes any damage durable.
+func (r *Runner) storeCorruption() error {
+	d := r.corruption.Load()
 	if d == nil {
 		return nil
 	}
@@ -88,14 +88,14 @@ func (r *Runner) storeDamage() error {
 	if d.stored {
 		return nil
 	}
-	err := r.marks.set(markDamaged, markMending, d.Cause)
+	err := r.marks.set(markCorrupt, markRepairing, d.Cause)
 	d.stored = err == nil
 	return err
 }
 
 // dropLeftovers is called before a transfer to this member.
 func (r *Runner) dropLeftovers() {
-	if d := r.damage.Load(); d != nil {
+	if d := r.corruption.Load(); d != nil {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		for _, name := range d.leftovers {
@@ -108,7 +108,7 @@ func (r *Runner) dropLeftovers() {
 // watched wraps Snapshot or Digest. The result reports damage, and gives no copy of a damaged state.
 func (r *Runner) watched(source func() (func(io.Writer) error, error)) func() (func(io.Writer) error, error) {
 	return func() (func(io.Writer) error, error) {
-		if err := r.Damage(); err != nil {
+		if err := r.Corruption(); err != nil {
 			return nil, err
 		}
 		write, err := source()
@@ -123,7 +123,7 @@ func (r *Runner) watched(source func() (func(io.Writer) error, error)) func() (f
 func (r *Runner) writeWatched(write func(io.Writer) error, w io.Writer) error {
 	var ofWriter error
 	err := write(writerFunc(func(b []byte) (n int, err error) {
-		if err = r.Damage(); err == nil {
+		if err = r.Corruption(); err == nil {
 			n, err = w.Write(b)
 		}
 		ofWriter = cmp.Or(ofWriter, err)
@@ -134,19 +134,19 @@ func (r *Runner) writeWatched(write func(io.Writer) error, w io.Writer) error {
 		return cmp.Or(err, ofWriter)
 	}
 	loss := r.noteFailedRead(err)
-	return cmp.Or(loss, r.Damage())
+	return cmp.Or(loss, r.Corruption())
 }
 
 // perform performs a task, or discards it if the state is damaged. An error ends the member.
 func (r *Runner) perform(t *engine.Task) error {
-	before := r.damage.Load()
+	before := r.corruption.Load()
 	switch {
 	case t.Resume != nil && t.Resume.From != nil:
-		return r.mendLate(before, t.Resume)
+		return r.repairLate(before, t.Resume)
 	case t.Resume != nil:
 		r.resume(before, t.Resume)
 		return nil
-	case before != nil && t.Mends != before.Damage:
+	case before != nil && t.Repairs != before.Corruption:
 		if t.Restore != nil {
 			r.gate.restored()
 			r.skipRestore(t.Restore)
@@ -168,12 +168,12 @@ func (r *Runner) perform(t *engine.Task) error {
 }
 
 // failTask begins a period of damage if an error shows damage. It returns any other error.
-func (r *Runner) failTask(before *damage, err error) error {
+func (r *Runner) failTask(before *corruption, err error) error {
 	if !isLoss(err) || errors.Is(err, r.stopped()) {
 		return err
 	}
-	d := r.newDamage(err)
-	r.swapDamage(before, d, func(e *engine.Engine) { e.StateDamaged(r.group, d.Damage) })
+	d := r.newCorruption(err)
+	r.swapCorruption(before, d, func(e *engine.Engine) { e.StateCorrupt(r.group, d.Corruption) })
 	return nil
 }
 
@@ -184,7 +184,7 @@ func (r *Runner) discard(t *engine.Task) error {
 	if err := r.stopped(); err != nil {
 		return err
 	}
-	g, why := t.Group, r.Damage()
+	g, why := t.Group, r.Corruption()
 	for _, c := range t.Calls {
 		if c == nil {
 			continue
@@ -192,7 +192,7 @@ func (r *Runner) discard(t *engine.Task) error {
 		if c.Kind == engine.CallChange {
 			c.Finish(nil)
 		} else {
-			_ = r.storeDamage() // first, because the caller may exit; the engine reports a failure
+			_ = r.storeCorruption() // first, because the caller may exit; the engine reports a failure
 			c.Fail(why)
 		}
 	}
@@ -217,10 +217,10 @@ func (r *Runner) discard(t *engine.Task) error {
 }
 
 // See calls f, unless the state machine has failed, the member has ended or refuses answers, or ctx ends while the
-// machine is being changed or mended. No command is applied while f runs.
+// machine is being changed or repaired. No command is applied while f runs.
 func (m *Member) See(ctx context.Context, f func()) error {
 	for {
-		if d := m.runner.damage.Load(); d != nil {
+		if d := m.runner.corruption.Load(); d != nil {
 			select {
 			case <-d.over:
 			case <-m.ended:
@@ -229,8 +229,8 @@ func (m *Member) See(ctx context.Context, f func()) error {
 				return &waitError{cause: m.whyEnded(ctx), why: m.explain()}
 			}
 		}
-		err := m.seeUndamaged(ctx, forProgram, f)
-		if _, damaged := err.(*engine.Damage); !damaged {
+		err := m.seeIntact(ctx, forProgram, f)
+		if _, damaged := err.(*engine.Corruption); !damaged {
 			return err
 		}
 	}

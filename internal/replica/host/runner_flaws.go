@@ -45,7 +45,7 @@ func (r *Runner) endFlaw() {
 // ReportFlaw implements replica.Member.ReportFlaw. It ignores errors of the mark, because the machine finds its flaws again.
 func (m *Member) ReportFlaw(cause error) {
 	r := m.runner
-	if r.stopped() != nil || r.Damage() != nil {
+	if r.stopped() != nil || r.Corruption() != nil {
 		return
 	}
 	cause = private.Wrap(cause)
@@ -88,7 +88,7 @@ func (r *Runner) noteFailedRead(err error) error {
 }
 
 // resume ends a period of damage, if the machine can apply the entries that were discarded.
-func (r *Runner) resume(d *damage, task *engine.Resumption) {
+func (r *Runner) resume(d *corruption, task *engine.Resumption) {
 	index, err := r.catchUp(task)
 	if err == nil {
 		err = r.syncFiles() // the log may be cut up to a snapshot that is newer than the machine's files
@@ -100,14 +100,14 @@ func (r *Runner) resume(d *damage, task *engine.Resumption) {
 		r.event(func(e *engine.Engine) { e.NotResumed(r.group, err) })
 		return
 	}
-	r.swapDamage(d, nil, func(e *engine.Engine) { e.Resumed(r.group, index) })
+	r.swapCorruption(d, nil, func(e *engine.Engine) { e.Resumed(r.group, index) })
 }
 
 // lowerMark replaces the mark of damage by that of a flaw.
-func (r *Runner) lowerMark(d *damage) error {
+func (r *Runner) lowerMark(d *corruption) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	err := r.marks.set(markFlawed, markDamaged, d.Cause)
+	err := r.marks.set(markFlawed, markCorrupt, d.Cause)
 	d.stored = d.stored || err == nil
 	return err
 }

@@ -14,18 +14,18 @@ import (
 
 // This file replaces a damaged state by a good snapshot. If any step fails, the next attempt repeats them all.
 
-// mend replaces a damaged state by the durable snapshot of another member.
-func (r *Runner) mend(info *base.SnapshotInfo) error {
-	d := r.damage.Load()
+// repair replaces a damaged state by the durable snapshot of another member.
+func (r *Runner) restoreToRepair(info *base.SnapshotInfo) error {
+	d := r.corruption.Load()
 	if err := r.repair(d, info); err != nil {
 		return err
 	}
-	r.swapDamage(d, nil, func(e *engine.Engine) { e.Mended(r.group, info.Index) })
+	r.swapCorruption(d, nil, func(e *engine.Engine) { e.Repaired(r.group, info.Index) })
 	return nil
 }
 
-// mendLate is like mend, but also applies the later entries that the runner has discarded.
-func (r *Runner) mendLate(d *damage, task *engine.Resumption) error {
+// repairLate is like repair, but also applies the later entries that the runner has discarded.
+func (r *Runner) repairLate(d *corruption, task *engine.Resumption) error {
 	info := task.From
 	if err := checkReplay(task.Log, info, task.Last); err != nil {
 		return r.failRestore(d, info, base.AsDataLoss(err))
@@ -40,14 +40,14 @@ func (r *Runner) mendLate(d *damage, task *engine.Resumption) error {
 		if errors.Is(err, raft.ErrCompacted) {
 			return nil // a snapshot of the leader has replaced the log, and its task follows
 		} else if err == nil {
-			err = r.applyInBatches(&engine.Task{Group: r.group, Entries: entries, Mends: d.Damage})
+			err = r.applyInBatches(&engine.Task{Group: r.group, Entries: entries, Repairs: d.Corruption})
 		}
 		if err != nil {
 			return r.failTask(d, err)
 		}
 		next += uint64(len(entries))
 	}
-	r.swapDamage(d, nil, func(e *engine.Engine) { e.Mended(r.group, info.Index) })
+	r.swapCorruption(d, nil, func(e *engine.Engine) { e.Repaired(r.group, info.Index) })
 	return nil
 }
 
@@ -68,7 +68,7 @@ func checkReplay(log *raftlog.Group, from *base.SnapshotInfo, last uint64) error
 }
 
 // repair makes a snapshot the durable state of the machine.
-func (r *Runner) repair(d *damage, info *base.SnapshotInfo) error {
+func (r *Runner) repair(d *corruption, info *base.SnapshotInfo) error {
 	if err := r.beginRepair(d, info); err != nil {
 		r.gate.restored()
 		return err
@@ -80,12 +80,12 @@ func (r *Runner) repair(d *damage, info *base.SnapshotInfo) error {
 }
 
 // beginRepair lets each start restore the snapshot.
-func (r *Runner) beginRepair(d *damage, info *base.SnapshotInfo) error {
+func (r *Runner) beginRepair(d *corruption, info *base.SnapshotInfo) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	// The older snapshots may hold the damage. After a failure, the engine's own attempt follows.
 	_ = errors.Join(r.files.KeepOnly([]*base.SnapshotInfo{info}), r.files.FS().SyncDir(r.files.Path()))
-	err := r.marks.set(markMending, markDamaged, d.Cause)
+	err := r.marks.set(markRepairing, markCorrupt, d.Cause)
 	d.stored = d.stored || err == nil
 	d.leftovers = nil
 	return err
@@ -99,7 +99,7 @@ func (r *Runner) endRepair() error {
 		}
 	}
 	_ = r.files.ForgetGood() // a mark that stays is still true
-	if err := errors.Join(r.forgetUnsynced(), r.marks.clear(markFlawed), r.marks.clear(markMending)); err != nil {
+	if err := errors.Join(r.forgetUnsynced(), r.marks.clear(markFlawed), r.marks.clear(markRepairing)); err != nil {
 		return err
 	}
 	return r.files.FS().SyncDir(r.marks.dir()) // an earlier attempt may have removed the mark
@@ -118,8 +118,8 @@ func mayPass(err error) bool {
 
 // failRestore handles an error from the restore of a snapshot. It begins a new period of damage, or returns the error
 // with which the member ends. The file stays, unless its own bytes are wrong.
-func (r *Runner) failRestore(before *damage, info *base.SnapshotInfo, err error) error {
-	d := r.newDamage(err)
+func (r *Runner) failRestore(before *corruption, info *base.SnapshotInfo, err error) error {
+	d := r.newCorruption(err)
 	d.Resumable = false
 	switch {
 	case errors.Is(err, r.stopped()):
@@ -131,14 +131,14 @@ func (r *Runner) failRestore(before *damage, info *base.SnapshotInfo, err error)
 		r.markGood(info)
 	case before != nil && mayPass(err): // only an attempt shows how much room a machine needs
 		d.Unrestored = info
-		d.Mark = r.marks.path(markMending)
-		if d.stored = r.marks.has(markMending); !d.stored {
-			d.Mark = r.marks.path(markDamaged)
+		d.Mark = r.marks.path(markRepairing)
+		if d.stored = r.marks.has(markRepairing); !d.stored {
+			d.Mark = r.marks.path(markCorrupt)
 		}
 	default:
 		return err
 	}
-	r.swapDamage(before, d, func(e *engine.Engine) { e.StateDamaged(r.group, d.Damage) })
+	r.swapCorruption(before, d, func(e *engine.Engine) { e.StateCorrupt(r.group, d.Corruption) })
 	return nil
 }
 

@@ -108,7 +108,7 @@ func (r *Runner) syncFiles() error {
 
 // sync returns nil if a restart needs no entries before a snapshot, once that has its name.
 func (r *Runner) sync(info *base.SnapshotInfo) error {
-	if err := r.Damage(); err != nil || r.disk == nil {
+	if err := r.Corruption(); err != nil || r.disk == nil {
 		return err
 	}
 	if info.Stateless {

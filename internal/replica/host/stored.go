@@ -21,7 +21,7 @@ type Stored struct {
 	log         *raftlog.Group
 	first, last uint64
 	files       *snapshot.Dir
-	damage      logDamage
+	corruption  logCorruption
 	reached     uint64
 }
 
@@ -62,7 +62,7 @@ func ReadStored(dir string, f func(*Stored) error) (err error) {
 	if slices.ContainsFunc(log.Groups(), func(id uint64) bool { return id != 0 && !IsPage(id) }) {
 		return fmt.Errorf("%w: %s is the data directory of a multi-group Host, not of a single member", base.ErrConfig, dir)
 	}
-	s := &Stored{me: me, damage: damage, log: log.Group(0), files: snapshot.DirAt(files, snapshot.Path(dir, 0), 0)}
+	s := &Stored{me: me, corruption: damage, log: log.Group(0), files: snapshot.DirAt(files, snapshot.Path(dir, 0), 0)}
 	if s.first, err = s.log.FirstIndex(); err != nil {
 		return err
 	}

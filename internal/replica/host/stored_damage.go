@@ -13,29 +13,29 @@ import (
 	"github.com/raft/raft/raftlog"
 )
 
-// logDamage describes the damage of a stopped member's log. It is zero for a whole log.
-type logDamage struct {
+// logCorruption describes the damage of a stopped member's log. It is zero for a whole log.
+type logCorruption struct {
 	loghooks.Doubts
 	cause error
 }
 
 // openRemains opens a log for reading, even if it is damaged.
-func openRemains(dir string, id uint64) (*raftlog.Log, logDamage, error) {
+func openRemains(dir string, id uint64) (*raftlog.Log, logCorruption, error) {
 	path := filepath.Join(dir, "log")
 	log, cause := raftlog.Open(path, raftlog.Options{FS: disk.Of(dir), ReadOnly: true, Logger: slog.New(slog.DiscardHandler)})
 	if !errors.Is(cause, raftlog.ErrDamaged) && !errors.Is(cause, fileread.ErrFailed) {
-		return log, logDamage{}, cause
+		return log, logCorruption{}, cause
 	}
 	remains, doubts, err := loghooks.OpenDamaged(path, disk.Of(dir), id)
 	if err != nil {
-		return nil, logDamage{}, err
+		return nil, logCorruption{}, err
 	}
-	return remains.(*raftlog.Log), logDamage{Doubts: doubts, cause: cause}, nil
+	return remains.(*raftlog.Log), logCorruption{Doubts: doubts, cause: cause}, nil
 }
 
 // intactAround narrows a range of the log to the entries that lie next to a state, with no lost one between.
 func (s *Stored) intactAround(applied, first uint64) (from, to uint64) {
-	for i := first; i <= s.last && s.damage.cause != nil; i++ {
+	for i := first; i <= s.last && s.corruption.cause != nil; i++ {
 		if term, _ := s.log.Term(i); term != 0 {
 			continue
 		}
@@ -49,7 +49,7 @@ func (s *Stored) intactAround(applied, first uint64) (from, to uint64) {
 
 // checkComplete returns an error if damage may have changed the result of a replay after `applied`, up to `to`.
 func (s *Stored) checkComplete(applied, to uint64) error {
-	switch d := s.damage; {
+	switch d := s.corruption; {
 	case to < s.last:
 		return fmt.Errorf("replica: log entry %d of %d is lost: %w", to+1, s.last, d.cause)
 	case d.End:

@@ -33,11 +33,11 @@ func (s *Stored) Replay(r Replay) error {
 	if needless := lost && r.Applied+1 >= s.first; err != nil && !needless {
 		return err
 	}
-	mending, err := marks{me: s.me}.read(markMending)
+	repairing, err := marks{me: s.me}.read(markRepairing)
 	if err != nil {
 		return err
 	}
-	distrusted := mending != nil || marks{me: s.me}.has(markUnsynced)
+	distrusted := repairing != nil || marks{me: s.me}.has(markUnsynced)
 	r.Committed = max(r.Committed, r.Applied)
 	for _, info := range slices.Backward(usable) {
 		r.Committed = max(r.Committed, info.Index)
@@ -84,7 +84,7 @@ func (s *Stored) walk(r Replay, usable []*base.SnapshotInfo) error {
 	}
 	from, to := s.intactAround(r.Applied, next)
 	if from > next {
-		w.skipped = s.damage.cause
+		w.skipped = s.corruption.cause
 	}
 	err := eachEntry(s.log, from, to, func(e *raftpb.Entry) error {
 		err := w.visit(e)

@@ -56,8 +56,8 @@ func TestReplayStopsAtDoubtfulEntries(t *testing.T) {
 	} {
 		require.ErrorIs(t, tt.walk.visit(&raftpb.Entry{Index: 1, Data: tt.data}), tt.want, name)
 	}
-	s := &Stored{last: 5, damage: logDamage{cause: lost}}
-	s.damage.Replaced = 4
+	s := &Stored{last: 5, corruption: logCorruption{cause: lost}}
+	s.corruption.Replaced = 4
 	require.ErrorIs(t, s.checkComplete(3, 5), lost)
 	require.NoError(t, s.checkComplete(4, 5))
 }

@@ -108,7 +108,7 @@ func TestSyncs(t *testing.T) {
 			steps: "write replica.witness, sync replica.witness, sync directory .",
 		},
 		"a mark counts even without its text": {
-			do:    func(h *syncedHost) error { return h.marks.write(markDamaged, cause) },
+			do:    func(h *syncedHost) error { return h.marks.write(markCorrupt, cause) },
 			steps: "write replica.damaged-0, sync replica.damaged-0?, sync directory .",
 		},
 		"a cleared mark": {
@@ -119,7 +119,7 @@ func TestSyncs(t *testing.T) {
 		"a repair drops older snapshots before the mark of damage": {
 			has: "replica.damaged-0",
 			do: func(h *syncedHost) error {
-				return h.beginRepair(h.newDamage(cause), &base.SnapshotInfo{Index: 2, Term: 1})
+				return h.beginRepair(h.newCorruption(cause), &base.SnapshotInfo{Index: 2, Term: 1})
 			},
 			steps: "remove s/*.snap, sync directory s?, rename replica.damaged-0, write replica.mending-0, sync replica.mending-0?, sync directory .",
 		},
@@ -132,8 +132,8 @@ func TestSyncs(t *testing.T) {
 			has: "replica.damaged-0",
 			do: func(h *syncedHost) error {
 				h.ReportDamage(cause)
-				h.resume(h.damage.Load(), &engine.Resumption{Log: h.log.Group(0), Last: 1})
-				return failedUnless(h.Damage() == nil)
+				h.resume(h.corruption.Load(), &engine.Resumption{Log: h.log.Group(0), Last: 1})
+				return failedUnless(h.Corruption() == nil)
 			},
 			steps: "sync directory machine, rename replica.damaged-0, write replica.flawed-0, sync replica.flawed-0?, sync directory .",
 		},

@@ -15,7 +15,7 @@ import (
 
 // Frames flow in one direction of a connection, and pings in the other. Pings may pass while frames do not, as on a
 // link that drops large packets. TCP would then repeat the frames after ever longer pauses, and go on long after the link
-// is mended. So a ping tells how many bytes have arrived, and the sender ends a connection that is stuck.
+// is repaired. So a ping tells how many bytes have arrived, and the sender ends a connection that is stuck.
 //
 // A ping is a uvarint: that number plus one, or noCount.
 const noCount = 0

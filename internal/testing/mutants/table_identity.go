@@ -85,7 +85,7 @@ var tableIdentity = []Mutant{
 		Number: "67a", Name: "lost-lone-founder-goes-on", File: "internal/replica/belonging/claims.go",
 		Change:   "A lone founder that has lost its disk keeps its second cluster when the first one connects.",
 		Expected: rules(Recovery),
-		Old:      "if s.foundedAlone {",
+		Old:      "if s.bootstrappedAlone {",
 		New:      "if false {",
 		Also:     []Replacement{{"internal/replica/belonging/joining.go", `case alone && !how.NeedsRequest && s.world.Claim().stands(s.world.Now()):`, `case false:`}},
 	},

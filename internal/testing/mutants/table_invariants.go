@@ -43,6 +43,6 @@ var tableInvariants = []Mutant{
 		Change:   "A damaged member begins reads, although it has no state to show them.",
 		Expected: rules(Invariants),
 		Old:      `if g.may(serveCalls) {`,
-		New:      `if !g.in(withoutRaft | modeHealing) {`,
+		New:      `if !g.in(withoutRaft | modeBeingAdded) {`,
 	},
 }

@@ -1,7 +1,7 @@
 package mutants
 
-// tableMending are mutants of the rules by which a damaged member gets a good state.
-var tableMending = []Mutant{
+// tableRepair are mutants of the rules by which a damaged member gets a good state.
+var tableRepair = []Mutant{
 	{
 		Number: "211a", Name: "damaged-member-discards-beyond-the-snapshot", File: "internal/replica/engine/repairing.go",
 		Change:   "A damaged member discards the entries after the snapshot that mends it.",
@@ -35,7 +35,7 @@ var tableMending = []Mutant{
 		New:      "	if false {\n		if err := call(",
 	},
 	{
-		Number: "211e", Name: "mending-snapshot-goes-to-a-former-leader", File: "internal/replica/engine/repairing_search.go",
+		Number: "211e", Name: "repairing-snapshot-goes-to-a-former-leader", File: "internal/replica/engine/repairing_search.go",
 		Change:   "A damaged member acknowledges a fetched snapshot to a leader that may lack its entries.",
 		Expected: rules(SingleCopy),
 		Test:     "TestMendingSnapshotWaitsForTheTermOfItsSender",

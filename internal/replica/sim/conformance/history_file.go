@@ -170,7 +170,7 @@ func parseHistory(text string, limit int) ([]historyRun, error) {
 		if isHistory {
 			return nil, fmt.Errorf("1: the file has format %s, but this version reads only formats 1 and 1.1: upgrade rafttest", show(format))
 		}
-		return nil, damagedAt(1, fmt.Errorf("the file does not begin with %q", historyHeader))
+		return nil, corruptAt(1, fmt.Errorf("the file does not begin with %q", historyHeader))
 	}
 	p, number := historyParser{left: limit}, 1
 	for line := range strings.Lines(body) {
@@ -178,16 +178,16 @@ func parseHistory(text string, limit int) ([]historyRun, error) {
 		if err := p.parse(number, strings.TrimRight(line, " \t\n")); errors.Is(err, errHistoryTooLarge) {
 			return nil, fmt.Errorf("%d: %w", number, err)
 		} else if err != nil {
-			return nil, damagedAt(number, err)
+			return nil, corruptAt(number, err)
 		}
 	}
 	if !p.ended {
-		return nil, damagedAt(number, errors.New(`the file lacks its last line, "end"`))
+		return nil, corruptAt(number, errors.New(`the file lacks its last line, "end"`))
 	}
 	return p.runs, nil
 }
 
-func damagedAt(line int, err error) error {
+func corruptAt(line int, err error) error {
 	return fmt.Errorf("%d: %w. The history file was truncated, merged or edited: restore it from version control", line, err)
 }
 

@@ -25,7 +25,7 @@ func (r *machineRun) heal() {
 			m.startAt, m.hangsUntil = 0, 0
 		}
 	}
-	r.mend()
+	r.endFaults()
 	r.waitUntil(r.atRest, "elect a leader and catch up after all faults have ended")
 	for _, g := range r.running() {
 		for _, m := range g.members {
@@ -54,7 +54,7 @@ func (r *machineRun) heal() {
 	}
 	r.waitUntil(r.atRest, "apply the last entries") // the balance may have moved a leader meanwhile
 	if groups := r.running(); r.failure == nil && len(groups) > 0 && r.plan.mostTaken > 0 {
-		r.checkDamagedMajority(groups[0])
+		r.checkCorruptMajority(groups[0])
 	}
 	for _, g := range r.groups {
 		if r.failure == nil {

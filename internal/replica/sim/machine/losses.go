@@ -10,7 +10,7 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-// This file has the faults that destroy stored data, and the operator who mends their results.
+// This file has the faults that destroy stored data, and the operator who repairs their results.
 
 // loss describes a member whose host has lost its disk. Clients avoid such a member.
 type loss struct {
@@ -158,9 +158,9 @@ func (g *machineGroup) stranded() bool {
 	return !overtaken && lacks(g.left.Voters)
 }
 
-// mend does the work of an operator after the faults have ended. It waits until second clusters have
+// repair does the work of an operator after the faults have ended. It waits until second clusters have
 // ended, and removes the members that are lost or belong to another cluster.
-func (r *machineRun) mend() {
+func (r *machineRun) endFaults() {
 	for range 2 {
 		r.step() // all hosts start
 	}
@@ -169,7 +169,7 @@ func (r *machineRun) mend() {
 			r.waitUntil(func() bool { return !m.alone() || m.lost.refusals > 0 || m.absent() || !g.expects(m) }, "stop a second cluster, bootstrapped by an initial member that lost its disk")
 		}
 	}
-	r.mending = true
+	r.recovering = true
 	r.settleStranded()
 }
 

@@ -71,8 +71,8 @@ func (r *machineRun) tend(m *machineMember) error {
 		r.fetchSnapshot(m, m.group.member)
 		r.endWait(m)
 		m.rotten = m.sim.Damaged()
-		if r.mending {
-			m.sim.MendDisk()
+		if r.recovering {
+			m.sim.FixDisk()
 		}
 		return r.runJobs(m)
 	case m.removed && mayReturn:
@@ -267,7 +267,7 @@ func (r *machineRun) hangs(m *machineMember, kind simhost.Kind) bool {
 // dawdles reports whether a snapshot that is due takes longer. In a third of the seeds, snapshots are so slow during
 // the faults that a restore may overtake them.
 func (r *machineRun) dawdles(m *machineMember) bool {
-	return r.plan.seed%3 == 1 && !r.mending && r.plan.noise(uint64(r.now), m.host.id, m.group.id, 350)%8 != 0
+	return r.plan.seed%3 == 1 && !r.recovering && r.plan.noise(uint64(r.now), m.host.id, m.group.id, 350)%8 != 0
 }
 
 func (r *machineRun) jobDelay(m *machineMember, kind simhost.Kind) int {
@@ -303,7 +303,7 @@ func (r *machineRun) fetchSnapshot(m *machineMember, byID func(uint64) *machineM
 	m.host.active = true
 	from := byID(wanted.From)
 	// A broken transfer is a fault. Each doubles the pause before the next, so a few would outlast any limit of heal.
-	breaks := !r.plan.trials && !r.mending && r.plan.noise(uint64(r.now), m.host.id, breakSalt)%breaksOneIn == 0
+	breaks := !r.plan.trials && !r.recovering && r.plan.noise(uint64(r.now), m.host.id, breakSalt)%breaksOneIn == 0
 	sourceDown := from == nil || from.sim == nil
 	if breaks || sourceDown || r.isCut(m.host.id, from.host.id) || dropsLarge(from.host, m.host) {
 		m.sim.Fetched(wanted, nil, errBroken)

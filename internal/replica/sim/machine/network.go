@@ -63,8 +63,8 @@ func (r *machineRun) relocate(g *machineGroup, id uint64, down int) {
 		return
 	}
 	oneHasMoved := slices.ContainsFunc(r.hosts, func(h *machineHost) bool { return h.port > 1 })
-	stillFounding := slices.ContainsFunc(g.members, func(m *machineMember) bool { return !m.begun })
-	if oneHasMoved || stillFounding {
+	stillBootstrapping := slices.ContainsFunc(g.members, func(m *machineMember) bool { return !m.begun })
+	if oneHasMoved || stillBootstrapping {
 		return
 	}
 	h.port = r.now

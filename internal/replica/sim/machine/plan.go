@@ -35,7 +35,7 @@ type machinePlan struct {
 	nonVoter uint64
 	// verifyTicks is the value of replica.Config.VerifyEvery.
 	verifyTicks uint64
-	// mostTaken is simhost.Options.MostTaken. Unless it is 0, the run includes checkDamagedMajority.
+	// mostTaken is simhost.Options.MostTaken. Unless it is 0, the run includes checkCorruptMajority.
 	mostTaken int64
 	events    []machineEvent
 }
@@ -161,7 +161,7 @@ func (w *planWriter) chooseFaults() {
 		w.faults = []string{eventAdd, eventAdd, eventReplace, eventCut, eventWipe} // a cluster grows, and loses a founder
 	}
 	if rng.IntN(3) == 0 {
-		w.at = 1 // faults hit the founding
+		w.at = 1 // faults hit the bootstrap
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/raft/raft/internal/replica/wire"
 )
 
-// This file has the faults that damage the state of a member, but not its log. The member must mend itself.
+// This file has the faults that damage the state of a member, but not its log. The member must repair itself.
 
 const (
 	eventRot    = "rot"    // member M reports that its state is damaged, and its next X restores lack disk space
@@ -98,9 +98,9 @@ func (r *machineRun) rot(m *machineMember, e machineEvent) {
 	}
 }
 
-// checkDamagedMajority damages all voters but the leader, while no member can supply a snapshot. They must store more
+// checkCorruptMajority damages all voters but the leader, while no member can supply a snapshot. They must store more
 // than the limit of their logs. Then a snapshot is available, and must repair even a member whose log is full.
-func (r *machineRun) checkDamagedMajority(g *machineGroup) {
+func (r *machineRun) checkCorruptMajority(g *machineGroup) {
 	v := g.newest()
 	leader := g.member(v.Lead)
 	var damaged, flawed []*machineMember

@@ -29,11 +29,11 @@ type machineRun struct {
 	groups []*machineGroup
 	// cut maps a pair of hosts, the lower id first, to the step until which these hosts cannot
 	// reach each other.
-	cut     map[[2]uint64]int
-	lasting []*lastingFault
-	mending bool   // the faults have ended, and an operator looks after the groups
-	served  uint64 // the number of commands that serve has sent in addition to the plan
-	failure *Broken
+	cut        map[[2]uint64]int
+	lasting    []*lastingFault
+	recovering bool   // the faults have ended, and an operator looks after the groups
+	served     uint64 // the number of commands that serve has sent in addition to the plan
+	failure    *Broken
 }
 
 const (
@@ -148,7 +148,7 @@ func (r *machineRun) step() {
 	}
 	r.now++
 	r.keepFaults()
-	if r.mending && r.now%200 == 0 {
+	if r.recovering && r.now%200 == 0 {
 		r.operate()
 	}
 	for _, g := range r.groups {

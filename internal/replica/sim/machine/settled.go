@@ -29,7 +29,7 @@ func (r *machineRun) checkSettled(g *machineGroup) {
 	}
 	v := g.newest()
 	left := slices.DeleteFunc(slices.Clone(v.Voters), func(id uint64) bool { return id == v.Lead })
-	r.mending = false
+	r.recovering = false
 	for _, h := range r.hosts {
 		r.crash(h, true, noTimeout)
 	}

@@ -66,14 +66,14 @@ func (r *trialsRun) perform() *Broken {
 		for _, slot := range r.plan.slots() {
 			r.begin(slot, slot)
 		}
-		r.mending = true
+		r.recovering = true
 		r.settle()
 		for _, e := range r.plan.events {
 			if g := r.inSlot(e.group); g != nil && r.failure == nil {
 				r.try(g, e)
 			}
 		}
-		r.mend()
+		r.endFaults()
 		for _, g := range r.groups {
 			if r.failure == nil {
 				g.truth.checkEnd()
@@ -84,11 +84,11 @@ func (r *trialsRun) perform() *Broken {
 
 func (r *trialsRun) try(g *machineGroup, e machineEvent) {
 	if slices.Contains(dayKinds, e.what) {
-		r.mend()
+		r.endFaults()
 		if r.failure != nil {
 			return
 		}
-		defer r.mend()
+		defer r.endFaults()
 	}
 	switch e.what {
 	case trialPeak:
@@ -113,8 +113,8 @@ func (r *trialsRun) try(g *machineGroup, e machineEvent) {
 		r.tryRestore(g, e)
 	case trialRoll:
 		r.tryRoll(g, e)
-	case trialMend:
-		r.mend()
+	case trialFix:
+		r.endFaults()
 	default:
 		r.tryFault(g, e)
 	}
@@ -330,8 +330,8 @@ func (r *trialsRun) goesOn(g *machineGroup, format string, args ...any) {
 	r.promised = nil
 }
 
-// mend ends all faults, and waits until the cluster is healthy.
-func (r *trialsRun) mend() {
+// repair ends all faults, and waits until the cluster is healthy.
+func (r *trialsRun) endFaults() {
 	if r.failure != nil {
 		return
 	}

@@ -160,7 +160,7 @@ const hinderedSteps = 40 * stepsPerTick
 
 // tryRoll restarts the voters of a healthy group, each as soon as the former one is ready.
 func (r *trialsRun) tryRoll(g *machineGroup, e machineEvent) {
-	r.mend()
+	r.endFaults()
 	if len(g.newest().Voters) < 3 {
 		return
 	}

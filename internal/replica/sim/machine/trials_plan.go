@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// In a plan of trials, each event takes as long as its checks need. A lasting fault stays until trialMend, and an
+// In a plan of trials, each event takes as long as its checks need. A lasting fault stays until trialFix, and an
 // operator acts meanwhile. As for these faults, M is 0 for the leader.
 const (
 	trialStop    = "try-stop"    // the first member from M on that says that it may stop is stopped
@@ -14,7 +14,7 @@ const (
 	trialAdd     = "try-add"     // a member is added, as a non-voter if X is odd
 	trialRestore = "try-restore" // a state is restored
 	trialRoll    = "try-roll"    // the voters restart, each as soon as the former one is ready
-	trialMend    = "mend"        // the operator follows the advice, and all other faults end
+	trialFix     = "mend"        // the operator follows the advice, and all other faults end
 	trialPeak    = "try-peak"    // more commands arrive than the machines can apply
 	trialShared  = "try-shared"  // all voters get the same fault
 	trialJob     = "try-job"     // a fault follows the leader
@@ -24,7 +24,7 @@ const (
 
 var dayKinds = []string{trialPeak, trialShared, trialJob, trialDrain}
 
-var trialKinds = append([]string{trialStop, trialSpare, trialRemove, trialAdd, trialRestore, trialRoll, trialMend, trialReads}, dayKinds...)
+var trialKinds = append([]string{trialStop, trialSpare, trialRemove, trialAdd, trialRestore, trialRoll, trialFix, trialReads}, dayKinds...)
 
 const (
 	// One in trialsEvery seeds has a run of trials.
@@ -65,7 +65,7 @@ func newTrialsPlan(seed uint64) *machinePlan {
 			add(lastingKinds[rng.IntN(len(lastingKinds))])
 		}
 		add([]string{trialStop, trialStop, trialSpare, trialRemove, trialRemove, trialAdd, trialRestore}[rng.IntN(7)])
-		add(trialMend)
+		add(trialFix)
 	}
 	day := p.newLastingEvent(rng, dayKinds[rng.IntN(len(dayKinds))], p.slots()[0])
 	day.at = len(p.events)

@@ -39,8 +39,8 @@ func newReadsPlan(seed uint64) *machinePlan {
 
 // tryReads lets a minority miss commands, and return to a leader that cannot read them.
 func (r *trialsRun) tryReads(g *machineGroup, e machineEvent) {
-	r.mend()
-	defer r.mend()
+	r.endFaults()
+	defer r.endFaults()
 	r.workFor(judgeSteps) // a preferred member takes over
 	voters := g.votersFrom(0)
 	if r.failure != nil || len(voters) < 3 {

@@ -6,7 +6,7 @@ import "github.com/raft/raft/internal/testing/mutants"
 var ofSimulator = []saved{
 	{
 		name:   "a corrupt member fetches a snapshot after all faults, and no transfer breaks any more",
-		undo:   replace("internal/replica/sim/machine/member.go", `!r.plan.trials && !r.mending &&`, `!r.plan.trials &&`),
+		undo:   replace("internal/replica/sim/machine/member.go", `!r.plan.trials && !r.recovering &&`, `!r.plan.trials &&`),
 		breaks: mutants.Recovery,
 		schedule: `seed 3630, 3 members, snapshots after 2000 bytes
 100 rot 2 0 5`,

@@ -20,8 +20,8 @@ func (m *Member) LackSpace(n int) { m.observed.cramped = n }
 // FailSync lets the next Sync fail, as an fsync does that drops its data.
 func (m *Member) FailSync() { m.observed.failsSync = true }
 
-// MendDisk ends the faults of LackSpace and FailSync.
-func (m *Member) MendDisk() { m.observed.cramped, m.observed.failsSync = 0, false }
+// FixDisk ends the faults of LackSpace and FailSync.
+func (m *Member) FixDisk() { m.observed.cramped, m.observed.failsSync = 0, false }
 
 // SetFlawed is like replica.Member.ReportFlaw, for a cause that may pass. A flawed member gives its state to no other.
 func (m *Member) SetFlawed(flawed bool) {
@@ -33,7 +33,7 @@ func (m *Member) SetFlawed(flawed bool) {
 }
 
 // Damaged reports whether the member waits for a good state.
-func (m *Member) Damaged() bool { return m.runner.Damage() != nil }
+func (m *Member) Damaged() bool { return m.runner.Corruption() != nil }
 
 // SnapshotFiles returns the names of the complete snapshot files.
 func (m *Member) SnapshotFiles() ([]string, error) { return m.runner.Files().List(snapshot.Suffix) }
