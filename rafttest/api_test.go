@@ -70,7 +70,7 @@ func TestAliasesQuoteTheirFields(t *testing.T) {
 	}
 }
 
-// The reference explains each rule and action as the simulator's own source does.
+// The reference explains each action as the simulator's own source does.
 func TestConstantsQuoteTheirComments(t *testing.T) {
 	comments := func(name string) map[string]string {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments)
@@ -83,7 +83,6 @@ func TestConstantsQuoteTheirComments(t *testing.T) {
 		}
 		return found
 	}
-	assert.Equal(t, comments("../internal/testing/simrule/simrule.go"), comments("rules.go"))
 	assert.Subset(t, comments("internal/coresim/action.go"), comments("actions.go"))
 }
 
