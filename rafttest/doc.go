@@ -1,4 +1,6 @@
-// Package rafttest tests programs that use Raft, under crashes, partitions and other faults.
+// Package rafttest tests programs that use Raft, under crashes, partitions and other faults. For
+// programs on the core, it has [Watch], [Program] and [Check]. For programs on package replica, it has
+// [Machine], [Cluster] and [Network].
 //
 // # Which tool to use
 //
@@ -15,13 +17,14 @@
 //
 //   - [Machine] tests your state machine in simulated clusters, and against the data of its earlier releases.
 //   - [Cluster] gives the tests of your program real members, on a network and disks in memory.
+//   - [Network] is that network alone, for tests that start their members or hosts themselves.
 //
-// To test the protocol itself, use [Sim] for random runs, and [Explore] for an exhaustive search.
+// To test the core itself, use [Sim] for random runs, and [Explore] for an exhaustive search.
 //
 // # The simulator
 //
-// The simulator runs clusters with faults, and checks Raft's guarantees after every event.
-// [Rule] explains each of them.
+// The simulator behind Check and Sim runs clusters of the core with faults, and checks Raft's
+// guarantees after every event. [Rule] explains each of them.
 //
 // A run depends only on its Options, which include a seed. It has virtual time, one queue of events,
 // one goroutine and one source of random numbers. Networks lose, delay, reorder and repeat messages,

@@ -1,6 +1,6 @@
-// Package machine is the simulator behind rafttest.Machine. It runs a state machine on simulated hosts
-// (package simhost) in virtual time, with the faults of a plan, and checks every answer against a single
-// copy of the machine. A run depends only on its plan, which follows from a seed.
+// Package machine simulates clusters of replica for rafttest.Machine. It runs a state machine on simulated
+// hosts (package simhost) in virtual time, with the faults of a plan, and checks every answer against a
+// single copy of the machine. A run depends only on its plan, which follows from a seed.
 package machine
 
 import (

@@ -1,4 +1,4 @@
-// Package schedules has only tests. They repeat the runs of rafttest.Machine that have found a bug.
+// Package schedules repeats the runs of rafttest.Machine that have found a bug. It has only tests.
 //
 // A change of timing can make a run miss its bug, and then it passes for ever. So each schedule is saved with a
 // mutant that undoes its fix, and ".ci/long schedules" checks that it fails with that mutant. If it no longer does,
