@@ -1,13 +1,7 @@
 package rafttest
 
 import (
-	"go/ast"
-	"go/parser"
-	"go/token"
-	"go/types"
-	"os"
-	"path/filepath"
-	"regexp"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -16,98 +10,76 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/tier"
+	"github.com/raft/raft/rafttest/internal/coresim"
+	"github.com/raft/raft/rafttest/internal/explore"
+	"github.com/raft/raft/rafttest/internal/schedule"
+	"github.com/raft/raft/rafttest/internal/sim"
 )
 
-// The comment of each alias in api.go must name all fields and methods of the type, because go doc
-// does not list them for an alias.
-func TestAliasesNameFieldsAndMethods(t *testing.T) {
-	files := token.NewFileSet()
-	parse := func(pattern string) (decls []ast.Decl) {
-		names, err := filepath.Glob(pattern)
-		require.NoError(t, err)
-		for _, name := range names {
-			file, err := parser.ParseFile(files, name, nil, parser.ParseComments)
-			require.NoError(t, err)
-			decls = append(decls, file.Decls...)
+// filled returns a T in which no exported field is zero, unless it is a function.
+func filled[T any]() *T {
+	value := new(T)
+	fill(reflect.ValueOf(value).Elem())
+	return value
+}
+
+func fill(v reflect.Value) {
+	switch {
+	case !v.CanSet():
+	case v.CanInt():
+		v.SetInt(1)
+	case v.CanUint():
+		v.SetUint(1)
+	case v.CanFloat():
+		v.SetFloat(1)
+	case v.Kind() == reflect.Bool:
+		v.SetBool(true)
+	case v.Kind() == reflect.String:
+		v.SetString("a")
+	case v.Kind() == reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+	case v.Kind() == reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+	case v.Kind() == reflect.Struct:
+		for _, field := range v.Fields() {
+			fill(field)
 		}
-		return decls
 	}
-	for _, decl := range parse("api.go") {
-		group, ok := decl.(*ast.GenDecl)
-		if !ok || group.Tok != token.TYPE {
-			continue
-		}
-		alias := group.Specs[0].(*ast.TypeSpec).Type.(*ast.SelectorExpr)
-		for _, name := range membersOf(parse(filepath.Join("internal", alias.X.(*ast.Ident).Name, "*.go")), alias.Sel.Name) {
-			if ast.IsExported(name) && name != "Error" {
-				assert.Regexp(t, `\b`+name+`\b`, group.Doc.Text(), "the comment of %s", alias.Sel.Name)
+}
+
+// The compiler checks the mirrored types that convert directly. These are copied field by field.
+func TestMirroredTypesCopyEachField(t *testing.T) {
+	for _, tt := range []struct{ from, to any }{
+		{filled[sim.Result](), resultOf(*filled[sim.Result]())},
+		{filled[schedule.Outcome](), outcomeOf(*filled[schedule.Outcome]())},
+		{filled[coresim.Violation](), violationOf(filled[coresim.Violation]())},
+		{filled[explore.Model](), modelOf(*filled[explore.Model]())},
+		{filled[explore.Exploration](), explorationOf(*filled[explore.Exploration]())},
+		{filled[Options](), filled[Options]().internal()},
+		{filled[Violation](), filled[Violation]().internal()},
+		{filled[Schedule](), filled[Schedule]().internal()},
+		{filled[Model](), filled[Model]().internal()},
+		{filled[Exploration](), filled[Exploration]().internal()},
+	} {
+		from, to := reflect.ValueOf(tt.from).Elem(), reflect.Indirect(reflect.ValueOf(tt.to))
+		for field, value := range from.Fields() {
+			if !value.IsZero() {
+				copied := to.FieldByName(field.Name)
+				assert.True(t, copied.IsValid() && !copied.IsZero(), "%v.%s", from.Type(), field.Name)
 			}
 		}
 	}
 }
 
-// A user needs these types to write a simulation, so their comments quote the fields with their meanings.
-func TestAliasesQuoteTheirFields(t *testing.T) {
-	read := func(pattern string) (source string) {
-		names, err := filepath.Glob(pattern)
-		require.NoError(t, err)
-		for _, name := range names {
-			text, err := os.ReadFile(name)
-			require.NoError(t, err)
-			source += string(text)
-		}
-		return source
-	}
-	qualifier := regexp.MustCompile(`\b(?:coresim|marks)\.([A-Z])`)
-	unexported := regexp.MustCompile(`\n\n\t// [a-z]`) // the comment of the first such field
-	for typ, pkg := range map[string]string{"Setup": "coresim", "Workload": "coresim", "Model": "explore", "Budget": "explore"} {
-		_, fields, found := strings.Cut(read(filepath.Join("internal", pkg, "*.go")), "type "+typ+" struct {")
-		require.True(t, found, typ)
-		fields, _, _ = strings.Cut(fields, "\n}")
-		fields = unexported.Split(fields, 2)[0]
-		quote := strings.ReplaceAll(qualifier.ReplaceAllString(fields, "$1"), "\n", "\n//")
-		assert.True(t, strings.Contains(read("api.go"), quote+"\ntype "+typ+" ="), "the comment of %s in api.go must end with:%s", typ, quote)
-	}
-}
-
-// The reference explains each action as the simulator's own source does.
-func TestConstantsQuoteTheirComments(t *testing.T) {
-	comments := func(name string) map[string]string {
-		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments)
-		require.NoError(t, err)
-		found := map[string]string{}
-		for n := range ast.Preorder(file) {
-			if spec, ok := n.(*ast.ValueSpec); ok {
-				found[spec.Names[0].Name] = spec.Doc.Text()
-			}
-		}
-		return found
-	}
-	assert.Subset(t, comments("internal/coresim/action.go"), comments("actions.go"))
-}
-
-// membersOf returns the names of the fields and methods of a type.
-func membersOf(decls []ast.Decl, typ string) (names []string) {
-	for _, decl := range decls {
-		ast.Inspect(decl, func(n ast.Node) bool {
-			switch n := n.(type) {
-			case *ast.TypeSpec:
-				return n.Name.Name == typ
-			case *ast.Field:
-				for _, name := range n.Names {
-					names = append(names, name.Name)
-				}
-				return false
-			case *ast.FuncDecl:
-				if n.Recv != nil && strings.TrimPrefix(types.ExprString(n.Recv.List[0].Type), "*") == typ {
-					names = append(names, n.Name.Name)
-				}
-				return false
-			}
-			return true
-		})
-	}
-	return names
+func TestScheduleKeepsItsTextAndFollowsItsFields(t *testing.T) {
+	s, err := ParseSchedule(strings.NewReader("raft schedule 1\nmembers: 3\nfair: true\nimpaired: 2 deaf\n\ntimeout 1\n"))
+	require.NoError(t, err)
+	assert.Equal(t, 1, s.Len())
+	assert.True(t, s.Fair)
+	s.Setup.Members = 5
+	assert.Contains(t, s.String(), "members: 5\n")
+	assert.Contains(t, s.String(), "impaired: 2 deaf\n")
+	assert.Same(t, s, s.Shrink(t.Context(), nil), "the schedule breaks no rule")
 }
 
 // The simulator runs clusters with random faults, and checks the rules of the protocol. Among the tests of the

@@ -52,7 +52,7 @@ func TestInBrokenCoreFailuresAreRepeatedAndShrunk(t *testing.T) {
 		}
 		failures++
 		require.Equal(t, r.Violation.Rule, s.Rule, "seed %d is not repeated", seed)
-		require.True(t, schedule.Fails(s, nil))
+		require.True(t, schedule.Fails(s.internal(), nil))
 		if failures > 2 {
 			continue
 		}
@@ -63,8 +63,8 @@ func TestInBrokenCoreFailuresAreRepeatedAndShrunk(t *testing.T) {
 			}
 		})
 		cancel()
-		require.True(t, schedule.Fails(short, nil))
-		assert.Less(t, len(short.Actions), 20, "%v", short)
+		require.True(t, schedule.Fails(short.internal(), nil))
+		assert.Less(t, short.Len(), 20, "%v", short)
 	}
 }
 
@@ -77,6 +77,6 @@ func TestInBrokenCoreExploreFindsTheShortestFailure(t *testing.T) {
 	require.NoError(t, err)
 	require.NotNil(t, e.Violation, "%v", e)
 	assert.Equal(t, ElectionSafety, e.Violation.Rule)
-	assert.Len(t, e.Schedule.Actions, 7, "a member asks for a vote, gets it, campaigns again, and counts the old vote: %v", e)
-	assert.True(t, schedule.Fails(e.Schedule, nil))
+	assert.Equal(t, 7, e.Schedule.Len(), "a member asks for a vote, gets it, campaigns again, and counts the old vote: %v", e)
+	assert.True(t, schedule.Fails(e.Schedule.internal(), nil))
 }

@@ -95,7 +95,7 @@ func (f *Failure) repeats(o Options) bool {
 // repeatsOnce reports whether one repetition fails in the same way. An undecided run counts as such.
 func (f *Failure) repeatsOnce(o Options) bool {
 	if f.Schedule != nil {
-		return schedule.Fails(f.Schedule, nil)
+		return schedule.Fails(f.Schedule.internal(), nil)
 	}
 	r, err := run(o)
 	if err != nil {
@@ -249,7 +249,7 @@ func likelyCause(v *Violation) string {
 func (f *Failure) String() string {
 	text := fmt.Sprintf("seed %d: %v", f.Result.Seed, f.Result.Violation)
 	if f.Schedule != nil {
-		text += fmt.Sprintf("\n%d actions are enough to break the rule; the recorded run had %d", len(f.Schedule.Actions), len(f.Recorded.Actions))
+		text += fmt.Sprintf("\n%d actions are enough to break the rule; the recorded run had %d", f.Schedule.Len(), f.Recorded.Len())
 	}
 	if f.byChance {
 		text += "\nthe failure did not repeat each time: the state machine is probably not deterministic\n" +

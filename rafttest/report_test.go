@@ -44,7 +44,7 @@ func TestReportWritesFiles(t *testing.T) {
 	s, err := ParseSchedule(file)
 	require.NoError(t, err)
 	s.Setup.NewStateMachine = o.NewStateMachine
-	require.True(t, schedule.Fails(s, nil))
+	require.True(t, schedule.Fails(s.internal(), nil))
 }
 
 // moody is a state machine that panics now and then.
@@ -123,10 +123,8 @@ func TestCheckReportsUndecidedHistories(t *testing.T) {
 }
 
 func TestReportOfLongScheduleHasNoTrace(t *testing.T) {
-	s := &Schedule{Actions: make([]Action, schedule.MaxTraced+1)}
-	for i := range s.Actions {
-		s.Actions[i] = Action{Kind: ActTick, Member: 9, N: 1}
-	}
+	tick := coresim.Action{Kind: coresim.ActTick, Member: 9, N: 1}
+	s := scheduleOf(&schedule.Schedule{Actions: slices.Repeat([]coresim.Action{tick}, schedule.MaxTraced+1)})
 	dir := t.TempDir()
 	files, err := s.WriteFiles(dir, GoTest{})
 	require.NoError(t, err)

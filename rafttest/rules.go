@@ -2,7 +2,42 @@ package rafttest
 
 import (
 	"github.com/raft/raft/internal/testing/simrule"
+	"github.com/raft/raft/rafttest/internal/coresim"
+	"github.com/raft/raft/rafttest/trace"
 )
+
+// Violation describes a broken [Rule]. It is an error.
+type Violation struct {
+	Rule Rule
+	// Detail says which values broke the rule. It may have several lines.
+	Detail string
+	// Members and Cells identify the members and log entries involved.
+	Members []uint64
+	Cells   []trace.Cell
+}
+
+func (v *Violation) Error() string { return v.internal().Error() }
+
+func violationOf(v *coresim.Violation) *Violation {
+	if v == nil {
+		return nil
+	}
+	return &Violation{Rule: v.Rule, Detail: v.Detail, Members: v.Members, Cells: v.Cells}
+}
+
+func (v *Violation) internal() *coresim.Violation {
+	if v == nil {
+		return nil
+	}
+	return &coresim.Violation{Rule: v.Rule, Detail: v.Detail, Members: v.Members, Cells: v.Cells}
+}
+
+// Rule is a property that must hold in every run of the simulator.
+//
+// A bug in your state machine usually breaks StateMachineSafety, Linearizability or NoPanic. The
+// rules of [Watch] and [Program] are in
+// https://github.com/raft/raft/blob/main/docs/core/contract.md.
+type Rule = simrule.Rule
 
 // The rules of the simulator. Most safety rules are checked after every action, and most liveness
 // rules after the faults have ended. Sections are those of the Raft paper, or of Ongaro's thesis.

@@ -3,11 +3,13 @@ package rafttest
 import (
 	"time"
 
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/sim"
 	"github.com/raft/raft/rafttest/trace"
 )
 
-// The types in this file mirror those of package sim. Aliases would hide their members from go doc.
+// The types of the simulator and the explorer mirror those below internal, and hold their documentation.
+// Aliases would hide their fields and methods from go doc.
 
 // Sim is one simulated run, with virtual time, one queue of events and one source of random
 // numbers. Equal Options give equal runs.
@@ -24,7 +26,7 @@ func New(o Options) (*Sim, error) {
 
 // Run performs the whole run, in rounds. Each round has a time with faults, and then a time without
 // them, in which the cluster must recover. The run ends at the first broken [Rule].
-func (s *Sim) Run() Result { return Result(s.inner.Run()) }
+func (s *Sim) Run() Result { return resultOf(s.inner.Run()) }
 
 // Result holds the outcome and the statistics of one simulated run.
 type Result struct {
@@ -45,6 +47,13 @@ type Result struct {
 	Commits, Operations uint64
 }
 
+func resultOf(r sim.Result) Result {
+	return Result{
+		Seed: r.Seed, Violation: violationOf(r.Violation), Stopped: r.Stopped, Undecided: r.Undecided,
+		Events: r.Events, Messages: r.Messages, VirtualTime: r.VirtualTime, Commits: r.Commits, Operations: r.Operations,
+	}
+}
+
 // Capture runs one simulation, and returns its result and a [Schedule]: the recorded actions, from
 // which the run can be replayed.
 //
@@ -56,13 +65,13 @@ type Result struct {
 // the run with the same options.
 func Capture(o Options) (Result, *Schedule, error) {
 	result, s, err := sim.Capture(o.internal())
-	return Result(result), s, err
+	return resultOf(result), scheduleOf(s), err
 }
 
 // Trace performs a run, and returns its result and all its events. Equal options give equal traces.
 func Trace(o Options) (Result, *trace.Trace, error) {
 	result, t, err := sim.Trace(o.internal())
-	return Result(result), t, err
+	return resultOf(result), t, err
 }
 
 // Options say what to simulate. All fields have defaults.
@@ -101,10 +110,10 @@ func (o Options) internal() sim.Options {
 		Members:         o.Members,
 		Duration:        o.Duration,
 		Faults:          (*sim.Faults)(o.Faults),
-		Setup:           o.Setup,
+		Setup:           (*coresim.Setup)(o.Setup),
 		NewStateMachine: o.NewStateMachine,
-		Workload:        o.Workload,
-		Marks:           o.Marks,
+		Workload:        (*coresim.Workload)(o.Workload),
+		Marks:           o.Marks.internal(),
 	}
 	if o.Pulse != nil {
 		converted.Pulse = &o.Pulse.inner

@@ -23,6 +23,7 @@ import (
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest"
+	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/program"
 )
 
@@ -50,7 +51,8 @@ func TestExampleWorkloadFindsItsBugs(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			defer program.EmptyPools()
-			cfg := program.Config{Workload: storeWorkload(), Only: "installSnapshot installSnapshot", Start: func(s program.Server) (program.Process, error) {
+			workload := (*coresim.Workload)(storeWorkload())
+			cfg := program.Config{Workload: workload, Only: "installSnapshot installSnapshot", Start: func(s program.Server) (program.Process, error) {
 				p, err := tt.bugs.start(rafttest.Server(s))
 				return program.Process(p), err
 			}}

@@ -228,7 +228,7 @@ func (f *exploreFlags) explore(ctx context.Context, m rafttest.Model, std stream
 	}
 	if r.Violation != nil {
 		res.Violation = &brokenRule{Rule: r.Violation.Rule, Detail: r.Violation.Detail}
-		res.Actions = len(r.Schedule.Actions)
+		res.Actions = r.Schedule.Len()
 		res.Files, err = r.Schedule.WriteFiles(filepath.Join(f.out, "model-"+m.Name), rafttest.GoTest{})
 	}
 	return res, err

@@ -177,7 +177,7 @@ func (f *runFlags) show(ctx context.Context, broken *failure, std streams) error
 		return err
 	}
 	if schedule.Rule == "" {
-		if len(schedule.Actions) > maxTraced {
+		if schedule.Len() > maxTraced {
 			return nil
 		}
 		_, t, err := rafttest.Trace(options)
@@ -187,11 +187,11 @@ func (f *runFlags) show(ctx context.Context, broken *failure, std streams) error
 		broken.Files, err = writeRun(dir, t)
 		return err
 	}
-	broken.Actions = len(schedule.Actions)
+	broken.Actions = schedule.Len()
 	if f.shrink > 0 {
 		schedule = shrink(ctx, schedule, f.shrink, std)
 	}
-	broken.Shrunk = len(schedule.Actions)
+	broken.Shrunk = schedule.Len()
 	broken.Files, err = schedule.WriteFiles(dir, rafttest.GoTest{})
 	return err
 }

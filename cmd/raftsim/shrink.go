@@ -52,7 +52,7 @@ func shrinkCommand(ctx context.Context, args []string, std streams) (int, error)
 	if err != nil {
 		return 0, err
 	}
-	std.sayf("BROKEN: %s\n  %d actions, shrunk to %d\n", short.Rule, len(whole.Actions), len(short.Actions))
+	std.sayf("BROKEN: %s\n  %d actions, shrunk to %d\n", short.Rule, whole.Len(), short.Len())
 	for _, path := range paths {
 		std.sayf("  %s\n", path)
 	}
@@ -68,6 +68,6 @@ func shrink(ctx context.Context, s *rafttest.Schedule, limit time.Duration, std 
 	begin := time.Now()
 	return s.Shrink(ctx, func(actions, tried int) {
 		show.show(time.Since(begin), fmt.Sprintf("shrinking: %d of %d actions are left, %s schedules tried",
-			actions, len(s.Actions), count(tried)))
+			actions, s.Len(), count(tried)))
 	})
 }

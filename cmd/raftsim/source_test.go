@@ -11,7 +11,6 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/testing/saved"
-	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/rafttest/record"
 	"github.com/raft/raft/rafttest/trace"
 )
@@ -54,10 +53,7 @@ func TestReplayRecognizesFileFormats(t *testing.T) {
 	write("a trace", shown(t, append([]string{"replay", "7", "-json"}, small...)...))
 	assert.True(t, asText == shown(t, "replay", path("a trace")))
 
-	schedule := rafttest.Schedule{
-		Setup: rafttest.Setup{Members: 3}, Actions: []rafttest.Action{{Kind: rafttest.ActTimeout, Member: 2}},
-	}
-	write("a schedule", schedule.String())
+	write("a schedule", "raft schedule 1\nmembers: 3\n\ntimeout 2\n")
 	assert.Contains(t, shown(t, "replay", path("a schedule")), "MsgPreVote->1")
 
 	old := filepath.Join("..", "..", "rafttest", "record", "testdata", "member-1.raftrec")

@@ -46,9 +46,8 @@ type clientOp struct {
 // open is the end time of an operation whose outcome is unknown.
 const open = math.MaxInt64
 
-// Operation is the input of a porcupine model: a client's command or read.
-type Operation struct {
-	// If Read is set, Data is a question for StateMachine.Query, otherwise a command for Apply.
+// Operation is identical to rafttest.Operation, because both are aliases of the same unnamed type.
+type Operation = struct {
 	Read bool
 	Data []byte
 }

@@ -9,16 +9,12 @@ import (
 	"github.com/raft/raft"
 )
 
-// Setup configures a cluster. A run depends only on its Setup and its actions.
+// Setup mirrors rafttest.Setup, which explains it.
 type Setup struct {
-	// Members is the initial number of members, 1 to 9.
-	Members int
-	// Seed decides the election timeouts.
-	Seed uint64
-	// FixedTimeouts: all election timeouts have the maximum length, 2*ElectionTick-1 ticks.
+	Members       int
+	Seed          uint64
 	FixedTimeouts bool
 
-	// These fields mean the same as in raft.Config; 0 means the default.
 	ElectionTick, HeartbeatTick                                       int
 	MaxInflightMsgs                                                   int
 	MaxSizePerMsg, MaxInflightBytes                                   uint64
@@ -27,28 +23,15 @@ type Setup struct {
 	LeaseReads, DisablePreVote, DisableCheckQuorum, DisableForwarding bool
 	LeaseDriftTicks                                                   int
 
-	// FollowerCommit and BackgroundFetch mean the same as in raft.Config.
 	FollowerCommit, BackgroundFetch bool
 
-	// Advance: a member that has no pending work left calls RawNode.Advance instead of AckAppend or
-	// AckApply.
-	Advance bool
-	// LateAcks: members acknowledge applied entries to the library only from time to time. So a
-	// member may compact an entry that it has applied but not yet acknowledged.
+	Advance  bool
 	LateAcks bool
 
-	// TornBootstrap, if not 0, makes each member crash during its first write. This write has n
-	// parts: the entries and the hard state. On the member with the id i, the first
-	// (TornBootstrap+i-2) % (n+1) parts survive the crash. A member that lacks parts is
-	// bootstrapped again or, in some clusters, gets the missing entries from the leader.
 	TornBootstrap int
 
-	// DropEpoch makes the transport deliver messages without their Epoch, also after the faults
-	// have ended. It is a sum that selects the messages: 1 appends, 2 snapshots, 4 heartbeats, 8 all
-	// others. If 16 is added, about half of the selected messages keep their Epoch.
 	DropEpoch int
 
-	// NewStateMachine creates a state machine; nil means a map from keys to values.
 	NewStateMachine func() StateMachine
 }
 

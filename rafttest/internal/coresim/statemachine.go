@@ -12,8 +12,8 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// StateMachine is a user's deterministic state machine. Each start of a member creates a new one.
-type StateMachine interface {
+// StateMachine is identical to rafttest.StateMachine, because both are aliases of the same unnamed type.
+type StateMachine = interface {
 	// Apply executes a command and returns its answer.
 	Apply(command []byte) (answer []byte)
 	// Query answers a question, and does not change the state.
@@ -145,17 +145,11 @@ func (r registers) Restore(b []byte) error {
 	return nil
 }
 
-// Workload says what clients do, and which answers are right.
+// Workload mirrors rafttest.Workload, which explains it.
 type Workload struct {
-	// Command returns a random command for StateMachine.Apply, and Question a random argument for
-	// Query. Each operation of a run gets a different number. By default, commands are "key=number",
-	// such as "ka0=7", and questions are keys.
 	Command  func(r *rand.Rand, number uint64) []byte
 	Question func(r *rand.Rand, number uint64) []byte
-	// Model decides which responses are correct. Its inputs are Operations. Its outputs are responses as
-	// []byte, which is []byte(nil) if the outcome of the operation is unknown. If Step is nil, the history is not
-	// checked. RegisterModel is the model of a map from keys to values.
-	Model porcupine.Model
+	Model    porcupine.Model
 }
 
 // MaxClients is the largest number of clients in a run with random actions. Client numbers above

@@ -10,7 +10,8 @@ import (
 // Models implements rafttest.Models.
 func Models() []Model { return slices.Concat(generalModels(), proofModels(), replicaModels()) }
 
-// LargeModels implements rafttest.LargeModels.
+// LargeModels returns the general-purpose models of Models, with larger budgets. Together, they take
+// about ten minutes on two cores.
 func LargeModels() (large []Model) {
 	for _, m := range Models() {
 		if m.large != (Budget{}) {

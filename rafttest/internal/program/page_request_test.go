@@ -36,7 +36,7 @@ func checkInChild(t *testing.T, dir string) {
 	})
 	t.Run("passes", func(t *testing.T) {
 		cfg := callerWith(nil)
-		rafttest.Program{Workload: cfg.Workload, Only: "none", Start: func(s rafttest.Server) (rafttest.Process, error) {
+		rafttest.Program{Workload: (*rafttest.Workload)(cfg.Workload), Only: "none", Start: func(s rafttest.Server) (rafttest.Process, error) {
 			p, err := cfg.Start(program.Server(s))
 			return rafttest.Process(p), err
 		}}.Check(t, 1)

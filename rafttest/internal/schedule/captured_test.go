@@ -13,28 +13,29 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/internal/testing/tier"
-	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/rafttest/internal/coresim"
 	"github.com/raft/raft/rafttest/internal/schedule"
+	"github.com/raft/raft/rafttest/internal/sim"
 	"github.com/raft/raft/rafttest/trace"
 )
 
 // brokenMachines are state machines with typical mistakes. Together, they break several rules.
-var brokenMachines = []func() rafttest.StateMachine{
-	func() rafttest.StateMachine { return &stale{StateMachine: coresim.NewRegisters()} },
-	func() rafttest.StateMachine { return forgetful{coresim.NewRegisters()} },
-	func() rafttest.StateMachine { return picky{coresim.NewRegisters()} },
-	func() rafttest.StateMachine { return fragile{coresim.NewRegisters()} },
+var brokenMachines = []func() coresim.StateMachine{
+	func() coresim.StateMachine { return &stale{StateMachine: coresim.NewRegisters()} },
+	func() coresim.StateMachine { return forgetful{coresim.NewRegisters()} },
+	func() coresim.StateMachine { return picky{coresim.NewRegisters()} },
+	func() coresim.StateMachine { return fragile{coresim.NewRegisters()} },
 }
 
 // forgetful ignores snapshots.
-type forgetful struct{ rafttest.StateMachine }
+type forgetful struct{ coresim.StateMachine }
 
 func (forgetful) Restore([]byte) error { return nil }
 
 // picky refuses to restore large snapshots.
-type picky struct{ rafttest.StateMachine }
+type picky struct{ coresim.StateMachine }
 
 func (p picky) Restore(b []byte) error {
 	if len(b) > 20 {
@@ -44,7 +45,7 @@ func (p picky) Restore(b []byte) error {
 }
 
 // fragile panics at some commands.
-type fragile struct{ rafttest.StateMachine }
+type fragile struct{ coresim.StateMachine }
 
 func (f fragile) Apply(command []byte) []byte {
 	if bytes.HasSuffix(command, []byte("33")) {
@@ -55,7 +56,7 @@ func (f fragile) Apply(command []byte) []byte {
 
 // stale is a broken state machine. For the key that was written last, Query returns the old value.
 type stale struct {
-	rafttest.StateMachine
+	coresim.StateMachine
 	key, before []byte
 }
 
@@ -73,14 +74,14 @@ func (s *stale) Query(question []byte) []byte {
 }
 
 // captureFailures calls visit with the schedules of n runs that fail due to broken state machines.
-func captureFailures(t *testing.T, n int, visit func(o rafttest.Options, r rafttest.Result, s *rafttest.Schedule)) {
+func captureFailures(t *testing.T, n int, visit func(o sim.Options, r sim.Result, s *schedule.Schedule)) {
 	t.Helper()
 	failures := 0
 	for seed := uint64(1); failures < n; seed++ {
 		require.Less(t, seed, uint64(50*n), "%d failures in too many runs", failures)
-		o := rafttest.Options{Seed: seed, Duration: 2 * time.Second, NewStateMachine: brokenMachines[seed%uint64(len(brokenMachines))],
-			Workload: &rafttest.Workload{Model: rafttest.RegisterModel()}}
-		r, s, err := rafttest.Capture(o)
+		o := sim.Options{Seed: seed, Duration: 2 * time.Second, NewStateMachine: brokenMachines[seed%uint64(len(brokenMachines))],
+			Workload: &coresim.Workload{Model: coresim.RegisterModel()}}
+		r, s, err := sim.Capture(o)
 		require.NoError(t, err)
 		if r.Violation == nil {
 			require.Empty(t, s.Rule)
@@ -92,8 +93,8 @@ func captureFailures(t *testing.T, n int, visit func(o rafttest.Options, r raftt
 }
 
 func TestCaptureKeepsTheBrokenRule(t *testing.T) {
-	rules := map[rafttest.Rule]int{}
-	captureFailures(t, tier.Size(8, 100), func(o rafttest.Options, r rafttest.Result, s *rafttest.Schedule) {
+	rules := map[simrule.Rule]int{}
+	captureFailures(t, tier.Size(8, 100), func(o sim.Options, r sim.Result, s *schedule.Schedule) {
 		require.Equal(t, r.Violation.Rule, s.Rule, "seed %d", o.Seed)
 		out, err := s.Replay()
 		require.NoError(t, err)
@@ -107,7 +108,7 @@ func TestCaptureKeepsTheBrokenRule(t *testing.T) {
 }
 
 func TestTextKeepsTheWholeSchedule(t *testing.T) {
-	captureFailures(t, tier.Size(1, 8), func(o rafttest.Options, r rafttest.Result, s *rafttest.Schedule) {
+	captureFailures(t, tier.Size(1, 8), func(o sim.Options, r sim.Result, s *schedule.Schedule) {
 		again, err := schedule.Parse(strings.NewReader(s.String()))
 		require.NoError(t, err)
 		again.Setup.NewStateMachine, again.Workload = o.NewStateMachine, o.Workload
@@ -122,7 +123,7 @@ func TestTextKeepsTheWholeSchedule(t *testing.T) {
 
 func TestReplayRepeatsARunThatPasses(t *testing.T) {
 	for seed := range tier.Size[uint64](1, 10) {
-		r, s, err := rafttest.Capture(rafttest.Options{Seed: seed})
+		r, s, err := sim.Capture(sim.Options{Seed: seed})
 		require.NoError(t, err)
 		require.Nil(t, r.Violation)
 		out, err := s.Replay()
@@ -137,7 +138,7 @@ func TestReplayRepeatsARunThatPasses(t *testing.T) {
 // the first part of a recorded run is replayed.
 func TestFairEndPassesAtAnyPoint(t *testing.T) {
 	for seed := range tier.Size[uint64](3, 40) {
-		_, s, err := rafttest.Capture(rafttest.Options{Seed: seed, Duration: 2 * time.Second})
+		_, s, err := sim.Capture(sim.Options{Seed: seed, Duration: 2 * time.Second})
 		require.NoError(t, err)
 		for _, share := range []int{0, 1, 2, 3} {
 			cut := *s
@@ -151,7 +152,7 @@ func TestFairEndPassesAtAnyPoint(t *testing.T) {
 
 func TestShrinkKeepsTheBrokenRule(t *testing.T) {
 	progress := 0
-	captureFailures(t, tier.Size(1, 3), func(o rafttest.Options, r rafttest.Result, s *rafttest.Schedule) {
+	captureFailures(t, tier.Size(1, 3), func(o sim.Options, r sim.Result, s *schedule.Schedule) {
 		before := s.String()
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -169,17 +170,17 @@ func TestShrinkKeepsTheBrokenRule(t *testing.T) {
 }
 
 func TestShrinkEndsWithItsContext(t *testing.T) {
-	captureFailures(t, 1, func(o rafttest.Options, r rafttest.Result, s *rafttest.Schedule) {
+	captureFailures(t, 1, func(o sim.Options, r sim.Result, s *schedule.Schedule) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		require.Same(t, s, s.Shrink(ctx, nil))
-		passes := &rafttest.Schedule{Setup: coresim.Setup{Members: 3}}
+		passes := &schedule.Schedule{Setup: coresim.Setup{Members: 3}}
 		require.Same(t, passes, passes.Shrink(t.Context(), nil))
 	})
 }
 
 func TestTraceShowsTheBrokenRule(t *testing.T) {
-	captureFailures(t, tier.Size(2, 8), func(o rafttest.Options, r rafttest.Result, s *rafttest.Schedule) {
+	captureFailures(t, tier.Size(2, 8), func(o sim.Options, r sim.Result, s *schedule.Schedule) {
 		out, tr, err := s.Trace()
 		require.NoError(t, err)
 		require.NoError(t, tr.Check())

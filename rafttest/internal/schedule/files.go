@@ -19,8 +19,7 @@ import (
 // HTML page is too large for browsers, and takes minutes to write.
 const MaxTraced = 200_000
 
-// WriteFiles writes schedule.txt, trace.txt, trace.html and schedule_test.go into a directory, and
-// returns their paths. For a schedule with more than 200,000 actions, it writes only schedule.txt.
+// WriteFiles implements rafttest.Schedule.WriteFiles.
 func (s *Schedule) WriteFiles(dir string, t GoTest) ([]string, error) {
 	if len(s.Actions) > MaxTraced {
 		return CreateFiles(dir, []File{{Name: "schedule.txt", Write: s.writeText}})
@@ -67,22 +66,14 @@ func CreateFiles(dir string, files []File) (paths []string, err error) {
 	return paths, nil
 }
 
-// GoTest says how to write a Go test that repeats a schedule.
+// GoTest mirrors rafttest.GoTest, which explains it.
 type GoTest struct {
-	// Package is the package of the test; "" means raft_test.
-	Package string
-	// Name is the name of the test; "" means a name made from the rule.
-	Name string
-	// StateMachine and Workload are Go expressions for Setup.NewStateMachine and Schedule.Workload,
-	// if the run had its own. They must be valid in the package of the test.
+	Package                string
+	Name                   string
 	StateMachine, Workload string
 }
 
-// WriteGoTest writes a file with a Go test that repeats the schedule. The test fails as long as the
-// schedule breaks a rule.
-//
-// If the run had its own state machine or workload, set t.StateMachine or t.Workload to a Go
-// expression for it. Otherwise the test fails until you add that expression to the written file.
+// WriteGoTest implements rafttest.Schedule.WriteGoTest.
 func (s *Schedule) WriteGoTest(w io.Writer, t GoTest) error {
 	t.Package = cmp.Or(t.Package, "raft_test")
 	t.Name = cmp.Or(t.Name, "Test"+camel(string(s.Rule))+"InAScheduleOf"+strconv.Itoa(len(s.Actions))+"Actions")

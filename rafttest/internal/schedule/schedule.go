@@ -1,4 +1,4 @@
-// Package schedule stores a run of a simulated cluster as a list of actions. It replays the list,
+// Package schedule stores a run of the core's simulator as a list of actions. It replays the list,
 // and searches for a shorter list that breaks the same rule.
 //
 // replay.go repeats a schedule, and ending.go checks that the cluster recovers afterwards. text.go
@@ -40,14 +40,11 @@ type Impaired struct {
 	How    string
 }
 
-// Outcome is the result of replaying a schedule.
+// Outcome mirrors rafttest.Outcome, which explains it.
 type Outcome struct {
-	// Violation is the first broken rule, or nil.
 	Violation *coresim.Violation
-	// Done is the number of actions performed. Impossible actions are skipped, and do not count.
-	Done int
-	// Commits is the highest index committed.
-	Commits uint64
+	Done      int
+	Commits   uint64
 }
 
 // Recorded returns a copy of s, the schedule of a recorded run. Shrink calls the function similar to
@@ -69,9 +66,8 @@ func Fails(s *Schedule, stop func() bool) bool {
 	return out.Violation != nil && out.Violation.Rule == s.Rule
 }
 
-// Replay performs the actions of a schedule on a new cluster, and skips those that are impossible.
-// An action names its message with a Selector. If no message in flight matches the Selector
-// exactly, Replay uses the most similar message.
+// Replay implements rafttest.Schedule.Replay. An action names its message with a Selector. If no
+// message in flight matches the Selector exactly, Replay uses the most similar message.
 func (s *Schedule) Replay() (Outcome, error) {
 	p, err := s.player()
 	if err != nil {
@@ -82,8 +78,7 @@ func (s *Schedule) Replay() (Outcome, error) {
 	return out, nil
 }
 
-// Trace is like Replay, but also returns a trace. A schedule records no times, so the times in the
-// trace are made up.
+// Trace implements rafttest.Schedule.Trace.
 func (s *Schedule) Trace() (Outcome, *trace.Trace, error) {
 	p, err := s.player()
 	if err != nil {

@@ -10,14 +10,7 @@ import (
 	"github.com/raft/raft/rafttest/internal/coresim"
 )
 
-// Shrink returns a short schedule that breaks the same rule as s. It does not change s. If s does
-// not break its rule, Shrink returns s.
-//
-// Shrink removes actions and members, combines ticks, and resets settings to their defaults. It stops
-// when no further step helps, when it has reached its limit of replayed actions, or when ctx ends.
-//
-// If progress is not nil, Shrink calls it regularly with the number of actions left and the number
-// of schedules tried.
+// Shrink implements rafttest.Schedule.Shrink.
 func (s *Schedule) Shrink(ctx context.Context, progress func(actions, tried int)) *Schedule {
 	sh := &shrinker{ctx: ctx, progress: progress, best: s, clocks: s.relyOnClocks(), budget: coarseBudget}
 	if s.Rule == "" || !sh.begin() {

@@ -80,14 +80,13 @@ func parseImpaired(text string) (list []Impaired, err error) {
 	return list, nil
 }
 
-// WriteTo writes the schedule as text that Parse can read. The text contains neither the state
-// machine nor the workload.
+// WriteTo implements rafttest.Schedule.WriteTo.
 func (s *Schedule) WriteTo(w io.Writer) (int64, error) {
 	n, err := io.WriteString(w, s.String())
 	return int64(n), err
 }
 
-// String returns the text of the schedule.
+// String implements rafttest.Schedule.String.
 func (s *Schedule) String() string {
 	var b strings.Builder
 	b.WriteString(scheduleTitle + "\n")

@@ -1,4 +1,4 @@
-// Package sim runs a simulated cluster with random actions and faults, in virtual time.
+// Package sim runs a simulated cluster of the core with random actions and faults, in virtual time.
 //
 // draw.go draws the cluster and the rates of faults, faults.go makes the faults happen, and heal.go
 // ends them. network.go, hosts.go, clients.go and operator.go play the surroundings of the members.
@@ -76,21 +76,14 @@ type simulation struct {
 	impaired []schedule.Impaired
 }
 
-// Result is the result of a run.
+// Result mirrors rafttest.Result, which explains it.
 type Result struct {
-	Seed uint64
-	// Violation is the first broken rule. It is nil if the run passed or was stopped.
-	Violation *coresim.Violation
-	// Stopped: Pulse.Stop ended the run early.
-	Stopped bool
-	// Undecided: it is unknown whether the answers to the clients were right, because the check
-	// took longer than ten seconds. No rule is known to be broken.
-	Undecided bool
-	// Events is the number of actions, Messages the number of messages sent.
-	Events, Messages uint64
-	// VirtualTime is the duration of the run in virtual time.
-	VirtualTime time.Duration
-	// Commits is the highest committed index. Operations is the number of client requests.
+	Seed                uint64
+	Violation           *coresim.Violation
+	Stopped             bool
+	Undecided           bool
+	Events, Messages    uint64
+	VirtualTime         time.Duration
 	Commits, Operations uint64
 }
 
