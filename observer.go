@@ -1,24 +1,24 @@
 package raft
 
 import (
-	"github.com/raft/raft/internal/core/corehooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/raftpb"
 )
 
 // startObserver returns nil unless the member is watched.
-func (c *Config) startObserver(hs *raftpb.HardState, cs *raftpb.ConfState) corehooks.Observer {
-	carrier, watched := c.Logger.Handler().(corehooks.Carrier)
+func (c *Config) startObserver(hs *raftpb.HardState, cs *raftpb.ConfState) hooks.Observer {
+	carrier, watched := c.Logger.Handler().(hooks.Carrier)
 	if !watched {
 		return nil
 	}
-	return carrier.Observe(corehooks.Start{
+	return carrier.Observe(hooks.Start{
 		ID: c.ID, Storage: c.Storage, HardState: hs, ConfState: cs, Applied: c.Applied, ElectionTick: c.ElectionTick,
 		BackgroundFetch: c.BackgroundFetch,
 	})
 }
 
 func (r *raft) observeOffer(rd *Ready) {
-	r.observer.Offered(corehooks.Ready{
+	r.observer.Offered(hooks.Ready{
 		HardState: rd.HardState, Entries: rd.Entries, Snapshot: rd.Snapshot, CommittedEntries: rd.CommittedEntries,
 		Messages: rd.Messages, MustSync: rd.MustSync, Mark: rd.Mark, Leads: r.state == StateLeader,
 		Role: r.state.String(), Lead: r.lead,

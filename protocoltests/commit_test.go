@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/core/corehooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/progress"
 	"github.com/raft/raft/raftpb"
 )
@@ -66,7 +66,7 @@ func TestReplicationCommitsWhatIsKnownOfEarlierTerms(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			m := startMember(t, stored{log: []uint64{1, 2, 2}, term: 3, commit: 2}).become(tt.role)
-			corehooks.Of(m.RawNode).CommitKnown(tt.known)
+			hooks.Of(m.RawNode).CommitKnown(tt.known)
 			m.handle()
 			assert.Equal(t, tt.want, m.Status().Commit)
 			assert.Len(t, m.applied, int(tt.want))

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/core/corehooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -90,14 +90,14 @@ func TestMembershipUncommittedChangeIsFound(t *testing.T) {
 	require.NoError(t, l.ProposeConfChange(changeOf(single(addVoter, 4))))
 	require.NoError(t, l.Propose([]byte("x")))
 	for index, want := range []bool{true, true, false, false} {
-		assert.Equal(t, want, corehooks.Of(l.RawNode).MayChangeAfter(uint64(index)), "after entry %d", index)
+		assert.Equal(t, want, hooks.Of(l.RawNode).MayChangeAfter(uint64(index)), "after entry %d", index)
 	}
 }
 
 func TestMembershipCompactedEntriesMayBeChanges(t *testing.T) {
 	l := startMember(t, stored{log: []uint64{1, 1, 1}, compacted: 2})
 	for index, want := range []bool{true, true, false, false} {
-		assert.Equal(t, want, corehooks.Of(l.RawNode).MayChangeAfter(uint64(index)), "after entry %d", index)
+		assert.Equal(t, want, hooks.Of(l.RawNode).MayChangeAfter(uint64(index)), "after entry %d", index)
 	}
 }
 

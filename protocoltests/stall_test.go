@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/core/corehooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -95,7 +95,7 @@ func TestOutageLogsItsBeginningAndItsEnd(t *testing.T) {
 func TestStallForMissingEntriesIsReportedWhileApplying(t *testing.T) {
 	l := lagging(t, stored{})
 	for range 100 {
-		corehooks.Of(l.RawNode).ExcuseApply()
+		hooks.Of(l.RawNode).ExcuseApply()
 		l.ticks(1)
 	}
 	assert.Contains(t, l.Status().CannotCampaign, "this member must first catch up")

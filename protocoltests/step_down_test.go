@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/core/corehooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -51,7 +51,7 @@ func TestElectionLeaderSendsItsLastEntriesBeforeItStepsDown(t *testing.T) {
 		},
 		"package replica": func(l *testMember, propose func()) {
 			propose()
-			corehooks.Of(l.RawNode).StepDown()
+			hooks.Of(l.RawNode).StepDown()
 		},
 	}
 	backlogs := map[string]func(*testMember){
@@ -93,14 +93,14 @@ func TestElectionLastEntriesAreNotSentInVain(t *testing.T) {
 		require.EqualValues(t, 1, progressOf(t, l.RawNode, 4).Next)
 		require.NoError(t, l.Propose([]byte("x")))
 		l.allSent = nil
-		corehooks.Of(l.RawNode).StepDown()
+		hooks.Of(l.RawNode).StepDown()
 		assert.Zero(t, l.lastSentTo(4), "the vote of this member would wait for its disk")
 		assert.Equal(t, l.BasicStatus().LastIndex, l.lastSentTo(2))
 	})
 	t.Run("the window is full", func(t *testing.T) {
 		l := startLeader(t, stored{config: func(c *raft.Config) { c.MaxInflightMsgs = 2 }})
 		l.proposeSingly(5)
-		corehooks.Of(l.RawNode).StepDown()
+		hooks.Of(l.RawNode).StepDown()
 		assert.EqualValues(t, 3, l.lastSentTo(2))
 	})
 }

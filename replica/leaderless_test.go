@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/core/corehooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/internal/testing/tier"
 )
 
@@ -23,10 +23,10 @@ func TestHostWithoutLeadersWarnsForAllGroupsTogether(t *testing.T) {
 		h.addEach(20, 1, 1)
 		h.close(2)
 		h.close(3)
-		require.Zero(t, log.count(corehooks.NoLeader))
+		require.Zero(t, log.count(hooks.NoLeader))
 		time.Sleep(600 * tick)
-		assert.Positive(t, log.count(corehooks.NoLeader))
-		assert.LessOrEqual(t, log.count(corehooks.NoLeader), 8, "one line for each worker of the host")
+		assert.Positive(t, log.count(hooks.NoLeader))
+		assert.LessOrEqual(t, log.count(hooks.NoLeader), 8, "one line for each worker of the host")
 	})
 }
 
@@ -55,7 +55,7 @@ func TestMemberWithoutLeaderWarns(t *testing.T) {
 		c.stop(2)
 		c.stop(3)
 		time.Sleep(600 * tick)
-		assert.Equal(t, 1, log.count(corehooks.NoLeader))
+		assert.Equal(t, 1, log.count(hooks.NoLeader))
 	})
 }
 

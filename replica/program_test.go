@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/core/corehooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftpb"
@@ -92,13 +92,13 @@ func startOnServer(s rafttest.Server) (rafttest.Process, error) {
 func watchingLogger(s rafttest.Server) *slog.Logger {
 	cfg := &raft.Config{ID: s.ID, Storage: raft.NewMemoryStorage()} // the observer gets the real Storage from the core
 	s.Watch(cfg)
-	watching := cfg.Logger.Handler().(corehooks.Carrier)
-	observe := func(start corehooks.Start) corehooks.Observer { return withoutNotices{watching.Observe(start)} }
-	return slog.New(corehooks.Carrier{Handler: watching.Handler, Observe: observe})
+	watching := cfg.Logger.Handler().(hooks.Carrier)
+	observe := func(start hooks.Start) hooks.Observer { return withoutNotices{watching.Observe(start)} }
+	return slog.New(hooks.Carrier{Handler: watching.Handler, Observe: observe})
 }
 
 // withoutNotices hides the commit notices that a leader makes up, and that no Ready has had.
-type withoutNotices struct{ corehooks.Observer }
+type withoutNotices struct{ hooks.Observer }
 
 func (w withoutNotices) Stepped(m *raftpb.Message, err error) {
 	if isNotice := m.Type == raftpb.MsgApp && m.NoAck && len(m.Entries) == 0 && m.Commit == m.Index; !isNotice {

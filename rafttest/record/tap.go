@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/core/corehooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -21,9 +21,9 @@ func bypassForWatch(cfg *raft.Config) {
 	if cfg.Logger == nil {
 		return
 	}
-	if carrier, watched := cfg.Logger.Handler().(corehooks.Carrier); watched {
+	if carrier, watched := cfg.Logger.Handler().(hooks.Carrier); watched {
 		storage, observe := cfg.Storage, carrier.Observe
-		carrier.Observe = func(s corehooks.Start) corehooks.Observer {
+		carrier.Observe = func(s hooks.Start) hooks.Observer {
 			s.Storage = storage
 			return unheld{observe(s)}
 		}
@@ -32,7 +32,7 @@ func bypassForWatch(cfg *raft.Config) {
 }
 
 // unheld keeps rafttest.Program from holding back fetches. A replay would return them earlier.
-type unheld struct{ corehooks.Observer }
+type unheld struct{ hooks.Observer }
 
 func (unheld) HoldsFetches() bool { return false }
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/core/corehooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/internal/replica/admission"
 	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/belonging"
@@ -67,7 +67,7 @@ func (g *Group) excuseSlowApply() {
 	}
 	if steps, _ := g.runner.Progress(); steps != g.applying.steps || g.share.waits {
 		g.applying.steps = steps
-		corehooks.Of(g.rn).ExcuseApply()
+		hooks.Of(g.rn).ExcuseApply()
 	}
 }
 

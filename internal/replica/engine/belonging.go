@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/core/corehooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
@@ -102,7 +102,7 @@ func (g *Group) perform(a belonging.Action) error {
 		b := e.batch()
 		b.Urgent = true
 		if a.Resumed != nil {
-			corehooks.Of(g.rn).Resume(a.Resumed)
+			hooks.Of(g.rn).Resume(a.Resumed)
 			if err := b.Save(g.log, nil, nil, a.Resumed); err != nil {
 				return err
 			}

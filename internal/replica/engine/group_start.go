@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/core/corehooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/comparison"
 	"github.com/raft/raft/internal/replica/wire"
@@ -110,9 +110,9 @@ func NewGroup(cfg GroupConfig) (*Group, error) {
 	if err != nil {
 		return nil, err
 	}
-	corehooks.Of(g.rn).FetchAppends()
+	hooks.Of(g.rn).FetchAppends()
 	if cfg.Many {
-		corehooks.Of(g.rn).ReportNoLeader(g.warnOfNoLeader)
+		hooks.Of(g.rn).ReportNoLeader(g.warnOfNoLeader)
 	}
 	return g, nil
 }

@@ -3,7 +3,7 @@ package engine
 import (
 	"slices"
 
-	"github.com/raft/raft/internal/core/corehooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -48,7 +48,7 @@ func (c *notices) permitWatchers(n *node) {
 	c.watchers = unlessEmpty(slices.DeleteFunc(c.watchers, func(w watcher) bool { return e.now >= w.awaitsUntil }))
 	for _, w := range c.watchers {
 		if e.now < w.proposesUntil {
-			corehooks.Of(n.rn).PermitAll(w.id)
+			hooks.Of(n.rn).PermitAll(w.id)
 		}
 	}
 }

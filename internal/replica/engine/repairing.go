@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/core/corehooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/wire"
@@ -208,7 +208,7 @@ func (g *Group) tickRepair() {
 	case g.isAlone() && m.work.triedStoring && (m.work.rejected || !m.work.countsOnUnrestored(&g.node, &g.snapshots)):
 		e.end(g, m.work.corruption.Alone())
 	case g.leader.isSelf && !m.mayLead(&g.node):
-		corehooks.Of(g.rn).StepDown()
+		hooks.Of(g.rn).StepDown()
 	case m.work.isIdle(&g.snapshots) && m.work.countsOnUnrestored(&g.node, &g.snapshots):
 		g.restoreAgain()
 	case m.work.mayResume(&g.node, &g.snapshots):
@@ -220,7 +220,7 @@ func (g *Group) tickRepair() {
 
 func (n *node) isAlone() bool {
 	all := n.members.Addresses
-	return len(all) == 1 && all[n.engine.self] != "" && !corehooks.Of(n.rn).MayChangeAfter(n.applying.index)
+	return len(all) == 1 && all[n.engine.self] != "" && !hooks.Of(n.rn).MayChangeAfter(n.applying.index)
 }
 
 // noteOutOfReach finds the followers that need a snapshot, which a damaged leader cannot give.
@@ -244,7 +244,7 @@ func (m *repairing) mayLead(n *node) bool {
 	}
 	return len(n.members.Conf.GetVoters()) == 1 ||
 		slices.ContainsFunc(n.others(), mayHelp) ||
-		corehooks.Of(n.rn).MayChangeAfter(n.applying.index)
+		hooks.Of(n.rn).MayChangeAfter(n.applying.index)
 }
 
 // admit decides whether a damaged member takes a message, and counts its entries.

@@ -1,6 +1,6 @@
 package engine
 
-import "github.com/raft/raft/internal/core/corehooks"
+import "github.com/raft/raft/internal/core/hooks"
 
 // share is the part of a group in the budget (budget.go).
 type share struct {
@@ -27,7 +27,7 @@ func (s *share) allowed(e *Engine) int64 {
 
 // limitApplying is called before each Ready. It brings the group's share and its limit up to date.
 func (s *share) limitApplying(n *node, persistent, replays bool) {
-	b, core := &n.engine.budget, corehooks.Of(n.rn)
+	b, core := &n.engine.budget, hooks.Of(n.rn)
 	s.use(b, int64(core.ApplyingSize()))
 	switch {
 	case replays && b.hostUses() >= b.ceiling:
@@ -44,7 +44,7 @@ func (s *share) limitApplying(n *node, persistent, replays bool) {
 // and returns the new result of Group.IsRationed.
 func (s *share) holdBacklog(n *node) (rationed bool) {
 	// A member that catches up would otherwise keep in memory all that its state machine may not have yet.
-	backlog := corehooks.Of(n.rn).TrimBacklog(uint64(s.allowed(n.engine)))
+	backlog := hooks.Of(n.rn).TrimBacklog(uint64(s.allowed(n.engine)))
 	s.waits = backlog && s.limit == 0
 	return backlog && s.limit < MostApplyingOfMany
 }

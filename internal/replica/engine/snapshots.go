@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raft/raft/internal/core/corehooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/wire"
@@ -160,7 +160,7 @@ func (g *Group) saveWanted() {
 // A follower must not do so. If the state is newer than its log, as after an operator's copy, it may have other entries.
 func (s *snapshots) commitState(n *node) {
 	if s.wanted && n.may(useState) {
-		corehooks.Of(n.rn).CommitKnown(s.stateAt)
+		hooks.Of(n.rn).CommitKnown(s.stateAt)
 	}
 }
 

@@ -7,8 +7,8 @@ var tableHostFetches = []Mutant{
 		Test:     "TestFetchDelaysNoWrite",
 		Change:   "A leader reads old entries on its worker.",
 		Expected: rules(Progress),
-		Old:      `corehooks.Of(g.rn).FetchAppends()`,
-		New:      `_ = corehooks.Of(g.rn)`,
+		Old:      `hooks.Of(g.rn).FetchAppends()`,
+		New:      `_ = hooks.Of(g.rn)`,
 	},
 	{
 		Number: "513", Name: "cached-entries-are-fetched", File: "internal/replica/engine/fetches.go",

@@ -79,9 +79,9 @@ func TestDocsArgueEachHook(t *testing.T) {
 	_, section, _ := strings.Cut(documents(t)[filepath.Join("docs", "develop", "proofs-replica.md")], "## The hooks of replica\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	functions := functionsOf(t, "hooks.go")
-	require.Contains(t, functions, "hooks.CommitKnown")
+	require.Contains(t, functions, "nodeHooks.CommitKnown")
 	for _, name := range functions {
-		if hook, is := strings.CutPrefix(name, "hooks."); is && ast.IsExported(hook) {
+		if hook, is := strings.CutPrefix(name, "nodeHooks."); is && ast.IsExported(hook) {
 			assert.Contains(t, section, "`"+hook+"`", "each hook needs a safety argument")
 		}
 	}

@@ -72,7 +72,7 @@ const (
 	// ActSnapshotDone and ActSnapshotFailed tell Member the outcome of its snapshot for Target.
 	ActSnapshotDone
 	ActSnapshotFailed
-	// These call the hooks of package corehooks with their names. ActPermitAll is for the follower Target.
+	// These call the hooks of package hooks with their names. ActPermitAll is for the follower Target.
 	ActStepDown
 	ActWithdraw
 	ActPermitAll

@@ -4,7 +4,7 @@ import "time"
 
 // A read of the disk cannot sleep: the program may hold a mutex during it, and virtual time would stand still as soon as
 // another goroutine waits for that mutex. The same holds for Fetch.Do, which a loop may call under its own lock.
-// So slow reads are delays of the fetches of Config.BackgroundFetch, inside the core. See corehooks.SlowReads.
+// So slow reads are delays of the fetches of Config.BackgroundFetch, inside the core. See hooks.SlowReads.
 
 // HoldsFetches lets the reads for followers wait during a third of the faults' time. Nothing sleeps, and a leader has
 // inputs all the time, so its loop soon asks again.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/core/corehooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/trace"
 )
@@ -91,7 +91,7 @@ type recorder struct {
 }
 
 // startRecorded is like start. It first records what the Storage has.
-func (c *Cluster) startRecorded(s corehooks.Start, server Server) *recorder {
+func (c *Cluster) startRecorded(s hooks.Start, server Server) *recorder {
 	hs := s.HardState
 	state := trace.State{
 		Up: true, Role: raft.StateFollower.String(), Term: hs.GetTerm(), Vote: hs.GetVote(), Commit: hs.GetCommit(),
@@ -179,7 +179,7 @@ func (r *recorder) Stepped(msg *raftpb.Message, err error) {
 }
 
 // Offered describes the messages at once, because the caller may change them before Taken.
-func (r *recorder) Offered(rd corehooks.Ready) {
+func (r *recorder) Offered(rd hooks.Ready) {
 	r.record(func() Step {
 		r.unsent = r.unsent[:shared(r.offer.Messages, rd.Messages)]
 		for _, msg := range rd.Messages[len(r.unsent):] {
@@ -198,7 +198,7 @@ func (r *recorder) sentMessage(msg *raftpb.Message) Message {
 }
 
 // follow updates the state by an offer.
-func (r *recorder) follow(rd *corehooks.Ready) {
+func (r *recorder) follow(rd *hooks.Ready) {
 	s := &r.state
 	s.Role = rd.Role
 	s.Lead = rd.Lead
@@ -251,7 +251,7 @@ func (r *recorder) AppendAcked(mark uint64) {
 // recordAck records each write with MustSync once.
 func (r *recorder) recordAck(mark uint64) {
 	r.record(func() Step {
-		if mark == corehooks.AllTaken {
+		if mark == hooks.AllTaken {
 			mark = r.takenMark
 		}
 		n := r.writes.count(mark)

@@ -26,7 +26,7 @@ import (
 	"sync"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/core/corehooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/rafttest/internal/rule"
 )
 
@@ -62,7 +62,7 @@ type breach struct {
 
 // A Server is the simulated server on which a member runs.
 type Server interface {
-	corehooks.SlowReads
+	hooks.SlowReads
 	// Crashed reports whether the process has crashed. Its goroutines may still run, but promise nothing.
 	Crashed() bool
 	// DiskClock returns a number that grows with each operation of the disk.
@@ -123,19 +123,19 @@ func (c *Cluster) Attach(cfg *raft.Config, server Server) {
 	if cfg.Logger != nil {
 		handler = cfg.Logger.Handler()
 	}
-	if earlier, ok := handler.(corehooks.Carrier); ok {
+	if earlier, ok := handler.(hooks.Carrier); ok {
 		handler = earlier.Handler
 	}
 	if server == nil {
 		server = realServer{}
 	}
-	observe := func(s corehooks.Start) corehooks.Observer {
+	observe := func(s hooks.Start) hooks.Observer {
 		if c.Record != nil {
 			return c.startRecorded(s, server)
 		}
 		return c.start(s, server)
 	}
-	cfg.Logger = slog.New(corehooks.Carrier{Handler: handler, Observe: observe})
+	cfg.Logger = slog.New(hooks.Carrier{Handler: handler, Observe: observe})
 }
 
 // IsAttached reports whether cfg still has the Logger that Attach has set.
@@ -143,7 +143,7 @@ func IsAttached(cfg *raft.Config) bool {
 	if cfg.Logger == nil {
 		return false
 	}
-	_, ok := cfg.Logger.Handler().(corehooks.Carrier)
+	_, ok := cfg.Logger.Handler().(hooks.Carrier)
 	return ok
 }
 

@@ -3,7 +3,7 @@ package watch
 import (
 	"sort"
 
-	"github.com/raft/raft/internal/core/corehooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -81,7 +81,7 @@ func (ws *writes) offer(o *offer, diskClock uint64) {
 	ws.pending = append(ws.pending, w)
 }
 
-func kindOf(rd *corehooks.Ready, before durable) EventKind {
+func kindOf(rd *hooks.Ready, before durable) EventKind {
 	hs := rd.HardState
 	switch {
 	case rd.Snapshot != nil:

@@ -1,7 +1,7 @@
-// Package corehooks lets other packages of this library do things to a raft.RawNode for which the
+// Package hooks lets other packages of this library do things to a raft.RawNode for which the
 // core's API has no method. The core's hooks.go implements Hooks, which package replica calls in
 // production. The rest is for test tools: see the core's observer.go.
-package corehooks
+package hooks
 
 import "github.com/raft/raft/raftpb"
 

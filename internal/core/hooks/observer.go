@@ -1,4 +1,4 @@
-package corehooks
+package hooks
 
 import (
 	"log/slog"
