@@ -43,6 +43,9 @@ func TestNodeHasMethodsOfRawNode(t *testing.T) {
 	raw := reflect.TypeFor[*raft.RawNode]()
 	for i := range raw.NumMethod() {
 		want := raw.Method(i)
+		if want.Name == "Hooks" {
+			continue // a replay would lack their effects
+		}
 		got, found := node.MethodByName(want.Name)
 		if !assert.True(t, found, "record.Node has no method %s: is it an input?", want.Name) {
 			continue

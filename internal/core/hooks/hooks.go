@@ -1,12 +1,18 @@
-// Package hooks lets other packages of this library do things to a raft.RawNode for which the
-// core's API has no method. The core's hooks.go implements Hooks, which package replica calls in
-// production. The rest is for test tools: see the core's observer.go.
+// Package hooks has the types through which other packages of this library use the core and raftlog
+// beyond their API. Those packages implement them, and demand a Key, so that no user calls them.
+//
+//	hooks.go     what replica may do to a raft.RawNode
+//	observer.go  what rafttest sees of a member
 package hooks
 
 import "github.com/raft/raft/raftpb"
 
-// Of returns the hooks of a *raft.RawNode, without allocating. Package raft sets it.
-var Of func(node any) Hooks
+// Key is the first parameter of an exported function that is only for this library. Other modules
+// cannot name it.
+type Key struct{ _ struct{} }
+
+// Of returns the hooks of a *raft.RawNode, without allocating.
+func Of(node interface{ Hooks(Key) Hooks }) Hooks { return node.Hooks(Key{}) }
 
 // Hooks are further methods of a raft.RawNode.
 type Hooks interface {
