@@ -3,7 +3,7 @@ package raftlog
 import (
 	"slices"
 
-	"github.com/raft/raft/internal/core/loghooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -67,14 +67,9 @@ func (c *cache) sweep() {
 	c.next = 0
 }
 
-func init() {
-	loghooks.CachedEntries = func(group any, lo, hi, maxBytes uint64) ([]*raftpb.Entry, bool) {
-		return group.(*Group).cachedEntries(lo, hi, maxBytes)
-	}
-}
-
-// cachedEntries implements loghooks.CachedEntries.
-func (g *Group) cachedEntries(lo, hi, maxBytes uint64) (_ []*raftpb.Entry, cached bool) {
+// CachedEntries is only for package replica, and not part of the API. It is like Entries, but gives up
+// unless all of [lo, hi) is in memory.
+func (g *Group) CachedEntries(_ hooks.Key, lo, hi, maxBytes uint64) (_ []*raftpb.Entry, cached bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	first := g.index.last + 1 - uint64(len(g.recent))

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/core/loghooks"
+	"github.com/raft/raft/internal/core/hooks"
 )
 
 func TestCachedEntries(t *testing.T) {
@@ -35,7 +35,7 @@ func TestCachedEntries(t *testing.T) {
 		if tt.before != nil {
 			tt.before()
 		}
-		got, cached := loghooks.CachedEntries(g, tt.lo, tt.hi, tt.maxBytes)
+		got, cached := g.CachedEntries(hooks.Key{}, tt.lo, tt.hi, tt.maxBytes)
 		require.Equal(t, tt.want > 0, cached, tt.name)
 		require.Len(t, got, tt.want, tt.name)
 		if cached {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/core/loghooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftpb"
@@ -31,7 +31,7 @@ func newLargeWrite(t *testing.T, sums bool) *largeWrite {
 	log, err := raftlog.Open(dir, opts)
 	require.NoError(t, err)
 	if sums { // as in package replica
-		loghooks.ShareEntries(log)
+		log.ShareEntries(hooks.Key{})
 	}
 	w := &largeWrite{writer: newWriter(t, 1, log), fs: fs}
 	hs := &raftpb.HardState{Term: 1, Commit: 1}

@@ -8,24 +8,24 @@ import (
 	"log/slog"
 	"slices"
 
-	"github.com/raft/raft/internal/core/loghooks"
+	"github.com/raft/raft/internal/core/hooks"
 )
 
-func init() {
-	loghooks.OpenDamaged = func(dir string, files any, id uint64) (any, loghooks.Doubts, error) {
-		r := &remains{id: id}
-		opts, err := Options{FS: files.(FS), ReadOnly: true, Logger: slog.New(slog.DiscardHandler)}.withDefaults()
-		if err != nil {
-			return nil, r.Doubts, err
-		}
-		log, err := openReadOnly(dir, opts, r.read)
-		return log, r.Doubts, err
+// OpenDamaged is only for package replica, and not part of the API. It returns a read-only Log with the
+// intact writes. A lost entry has the term 0. id is that of the log, or 0. It counts only if no file has an intact header.
+func OpenDamaged(_ hooks.Key, dir string, files FS, id uint64) (*Log, hooks.Doubts, error) {
+	r := &remains{id: id}
+	opts, err := Options{FS: files, ReadOnly: true, Logger: slog.New(slog.DiscardHandler)}.withDefaults()
+	if err != nil {
+		return nil, r.Doubts, err
 	}
+	log, err := openReadOnly(dir, opts, r.read)
+	return log, r.Doubts, err
 }
 
 // remains reads the intact frames of a damaged log. No member may run on them: they can lack votes and acknowledged entries.
 type remains struct {
-	loghooks.Doubts
+	hooks.Doubts
 	log *Log
 	id  uint64
 	// committed is the commit index of group 0 at the time when Doubts.End was set.
@@ -108,7 +108,7 @@ func (r *remains) apply(next *record, at position) error {
 		r.noteGap()
 		return nil
 	case next.kind == kindInstall:
-		r.Doubts = loghooks.Doubts{}
+		r.Doubts = hooks.Doubts{}
 	case next.kind == kindEntries && r.End:
 		r.closeGap(next.at)
 	}

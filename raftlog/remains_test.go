@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/core/loghooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -19,11 +19,11 @@ func TestRemainsOfDamagedLog(t *testing.T) {
 	for name, c := range map[string]struct {
 		writes []write
 		terms  []uint64
-		want   loghooks.Doubts
+		want   hooks.Doubts
 	}{
 		"in one term":    {writes: steady, terms: []uint64{1, 0, 1}},
-		"at the end":     {writes: steady[:2], terms: []uint64{1}, want: loghooks.Doubts{End: true}},
-		"a replacement":  {writes: []write{{1, 1, 0}, {1, 2, 0}, {2, 2, 2}}, terms: []uint64{1, 2}, want: loghooks.Doubts{Replaced: 1}},
+		"at the end":     {writes: steady[:2], terms: []uint64{1}, want: hooks.Doubts{End: true}},
+		"a replacement":  {writes: []write{{1, 1, 0}, {1, 2, 0}, {2, 2, 2}}, terms: []uint64{1, 2}, want: hooks.Doubts{Replaced: 1}},
 		"after a commit": {writes: []write{{1, 1, 1}, {2, 2, 1}, {3, 2, 1}}, terms: []uint64{1, 0, 2}},
 		"replaced later": {writes: []write{{1, 1, 0}, {2, 1, 0}, {1, 2, 0}}, terms: []uint64{2}},
 	} {
@@ -50,11 +50,11 @@ func TestRemainsOfDamagedLog(t *testing.T) {
 				require.NoError(t, err)
 				require.NoError(t, do(fileName(dir, 2, logSuffix), data))
 
-				opened, doubts, err := loghooks.OpenDamaged(dir, OS(), 0)
+				opened, doubts, err := OpenDamaged(hooks.Key{}, dir, OS(), 0)
 				require.NoError(t, err)
-				defer opened.(*Log).Close()
+				defer opened.Close()
 				require.Equal(t, c.want, doubts)
-				g := opened.(*Log).Group(0)
+				g := opened.Group(0)
 				var terms []uint64
 				for i := uint64(1); i <= g.index.last; i++ {
 					terms = append(terms, g.term(i))

@@ -4,14 +4,17 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 
-	"github.com/raft/raft/internal/core/loghooks"
+	"github.com/raft/raft/internal/core/hooks"
 )
 
-// After loghooks.ShareEntries, a batch refers to the data of a large entry instead of copying them.
+// After Log.ShareEntries, a batch refers to the data of a large entry instead of copying them.
 // Such an entry ends its record (see inOneRecord), so in Batch.buf its data are missing just before
 // the record's checksum.
 
-func init() { loghooks.ShareEntries = func(log any) { log.(*Log).files.shareEntries = true } }
+// ShareEntries is only for package replica, and not part of the API. It lets batches refer to large entries
+// instead of copying them, and must precede the first Save. A change of an entry's data before its write has ended
+// then makes the log corrupt.
+func (l *Log) ShareEntries(hooks.Key) { l.files.shareEntries = true }
 
 // sharedData returns the data of the record's last entry if a batch need not copy them, or else nil.
 func (g *Group) sharedData(r *record) []byte {

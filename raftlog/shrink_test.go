@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/core/loghooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftpb"
@@ -102,7 +102,7 @@ func TestLongLogReusesItsFilesWhileThereIsRoom(t *testing.T) {
 				files.free = 1 << 20
 				write(10)
 			case "a host trims it":
-				loghooks.TrimSpares(l)
+				l.TrimSpares(hooks.Key{})
 			}
 			names, err := files.List("/log")
 			require.NoError(t, err)

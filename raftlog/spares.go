@@ -1,6 +1,6 @@
 package raftlog
 
-import "github.com/raft/raft/internal/core/loghooks"
+import "github.com/raft/raft/internal/core/hooks"
 
 // fewSpares is the number of spare files that the log may always keep. It is more than one, because a
 // compaction may free several files at once, and the log soon needs them again.
@@ -15,7 +15,7 @@ func (l *Log) mostSpares() int {
 	if !measurable || len(l.files.list) <= minFiles {
 		return fewSpares
 	}
-	if free, _ := disk.Space(l.dir); free < loghooks.LittleRoom+4*l.stats.size.Load() {
+	if free, _ := disk.Space(l.dir); free < hooks.LittleRoom+4*l.stats.size.Load() {
 		return fewSpares
 	}
 	return max(fewSpares, len(l.files.list)*5/4)
@@ -36,9 +36,9 @@ func (l *Log) dropExtraSpares() {
 	}
 }
 
-func init() { loghooks.TrimSpares = func(log any) { log.(*Log).trimSpares() } }
-
-func (l *Log) trimSpares() {
+// TrimSpares is only for package replica, and not part of the API. It deletes all but six spare files.
+// Unlike Shrink, it copies no records.
+func (l *Log) TrimSpares(hooks.Key) {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	if l.Err() == nil && len(l.spares.names) > fewSpares {

@@ -25,7 +25,7 @@ var layers = []string{
 }
 
 // foundations are the other packages that all layers may import, beside the standard library and protobuf.
-var foundations = []string{"", "progress", "raftlog", "raftpb", "internal/sys/certchain", "internal/sys/certname", "internal/sys/checked", "internal/core/hooks", "internal/core/confchange", "internal/sys/fileread", "internal/core/loghooks", "internal/sys/logqueue", "internal/sys/metrics", "internal/sys/notify", "internal/sys/oserr", "internal/replica/phrase", "internal/sys/prefetch", "internal/sys/reuse"}
+var foundations = []string{"", "progress", "raftlog", "raftpb", "internal/sys/certchain", "internal/sys/certname", "internal/sys/checked", "internal/core/hooks", "internal/core/confchange", "internal/sys/fileread", "internal/sys/logqueue", "internal/sys/metrics", "internal/sys/notify", "internal/sys/oserr", "internal/replica/phrase", "internal/sys/prefetch", "internal/sys/reuse"}
 
 // parse returns the files of a package, without its tests.
 func parse(t *testing.T, path string) (*token.FileSet, []*ast.File) {

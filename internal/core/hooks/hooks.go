@@ -2,6 +2,7 @@
 // beyond their API. Those packages implement them, and demand a Key, so that no user calls them.
 //
 //	hooks.go     what replica may do to a raft.RawNode
+//	log.go       what it shares with raftlog
 //	observer.go  what rafttest sees of a member
 package hooks
 

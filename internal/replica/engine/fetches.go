@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/core/loghooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/raftlog"
 )
 
@@ -67,7 +67,7 @@ func (s *fetches) begin(n *node) error {
 
 // fetchFromMemory returns the result of a fetch whose entries are cached, or compacted.
 func (n *node) fetchFromMemory(f raft.Fetch) (_ raft.FetchResult, known bool) {
-	if entries, cached := loghooks.CachedEntries(n.log, f.Lo, f.Hi, f.MaxBytes); cached {
+	if entries, cached := n.log.CachedEntries(hooks.Key{}, f.Lo, f.Hi, f.MaxBytes); cached {
 		return raft.FetchResult{Fetch: f, Entries: entries}, true
 	}
 	if first, err := n.log.FirstIndex(); err != nil || f.Lo < first {

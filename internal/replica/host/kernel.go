@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
-	"github.com/raft/raft/internal/core/loghooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/replica/wire"
@@ -134,7 +134,7 @@ func OpenKernel(cfg Config, o KernelOptions) (_ *Kernel, err error) {
 		return nil, engine.ExplainLoss("member", explainDir(cfg.Dir, err))
 	}
 	// Entries are applied only when they are durable, so no state machine can change one during its write.
-	loghooks.ShareEntries(k.log)
+	k.log.ShareEntries(hooks.Key{})
 	if err := k.openRecords(o); err != nil {
 		return nil, errors.Join(err, k.log.Close())
 	}

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"github.com/raft/raft/internal/core/loghooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/sys/fileread"
 	"github.com/raft/raft/raftlog"
@@ -15,7 +15,7 @@ import (
 
 // logCorruption describes the damage of a stopped member's log. It is zero for a whole log.
 type logCorruption struct {
-	loghooks.Doubts
+	hooks.Doubts
 	cause error
 }
 
@@ -26,11 +26,11 @@ func openRemains(dir string, id uint64) (*raftlog.Log, logCorruption, error) {
 	if !errors.Is(cause, raftlog.ErrDamaged) && !errors.Is(cause, fileread.ErrFailed) {
 		return log, logCorruption{}, cause
 	}
-	remains, doubts, err := loghooks.OpenDamaged(path, disk.Of(dir), id)
+	remains, doubts, err := raftlog.OpenDamaged(hooks.Key{}, path, disk.Of(dir), id)
 	if err != nil {
 		return nil, logCorruption{}, err
 	}
-	return remains.(*raftlog.Log), logCorruption{Doubts: doubts, cause: cause}, nil
+	return remains, logCorruption{Doubts: doubts, cause: cause}, nil
 }
 
 // intactAround narrows a range of the log to the entries that lie next to a state, with no lost one between.

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raft/raft/internal/core/loghooks"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/wire"
 )
@@ -29,7 +29,7 @@ func (h *Host) watchSpace() {
 		free, size := files.Space(h.cfg.Dir)
 		h.space.free.Store(free)
 		h.space.size.Store(size)
-		if free < loghooks.LittleRoom {
+		if free < hooks.LittleRoom {
 			h.trimLog()
 		}
 		select {
@@ -51,7 +51,7 @@ func (h *Host) shrinkLog() {
 	}
 }
 
-func (h *Host) trimLog() { loghooks.TrimSpares(h.log) }
+func (h *Host) trimLog() { h.log.TrimSpares(hooks.Key{}) }
 
 // usage implements engine.Config.Usage.
 func (h *Host) usage() *wire.Usage {
