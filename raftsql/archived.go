@@ -5,17 +5,16 @@ import (
 	"context"
 	"time"
 
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftsql/internal/driver"
 	"github.com/raft/raft/raftsql/internal/engine"
 	"github.com/raft/raft/raftsql/internal/schema"
 )
 
-func init() {
-	engine.ForArchive = func(of any) engine.Archived {
-		db := of.(*DB)
-		return engine.Archived{Engine: db.engine, Log: db.log, IsUnused: (&newcomer{db: db}).isUnused}
-	}
+// ForArchive is only for package archive. It is not part of the API.
+func (db *DB) ForArchive(hooks.Key) engine.Archived {
+	return engine.Archived{Engine: db.engine, Log: db.log, IsUnused: (&newcomer{db: db}).isUnused}
 }
 
 // newcomer is a cluster that may have been started without its data.
