@@ -1,91 +1,25 @@
 package raft
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"github.com/raft/raft/internal/core/confchange"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/progress"
 )
 
-// AppendState appends an encoding of this member's state to b, and returns the longer slice. If two
-// members have equal Configs, equal Storages and equal encodings, they behave equally from then on.
-// Tools such as model checkers use this to recognize a state that they have seen. Encodings of
-// different versions of the library cannot be compared.
-//
-// rename supports symmetry reduction: it maps a member's id to the name that stands for it in the
-// encoding. Different members need different names. If rename is nil, the ids are used. Sets of
-// members are sorted by their new names. So if two states differ only in the ids of the members, a
-// suitable rename makes their encodings equal.
-//
-// The encoding replaces some things, or leaves them out:
-//
-//   - Times are relative: the number of ticks until a future event. Past events are left out.
-//   - A Mark that is not acknowledged yet is replaced by the position of its write among the
-//     unacknowledged ones. If a caller encodes Marks, it must subtract the last acknowledged Mark.
-//   - The id of a read on this member is replaced by the number of later reads. If a caller encodes
-//     ids, it must do the same.
-//   - The order of two messages to different members is left out if it has no effect.
-//   - The texts of errors are left out, and everything about a member that has stopped.
-//   - Caches, BasicStatus.ConfigVersion, and the fields of Status after Progress are left out.
-//
-// Two things are not replaced: the keys of reads that were sent to a leader, and the numbers of
-// heartbeat rounds. Messages in flight contain them, and an old number must not equal a new one.
-//
-// The caller must encode the rest: Storage, Config, the state that determines the next numbers of
-// Config.Rand, each Fetch that it has taken and not answered, and messages in flight to or from
-// this member (see AppendCanonicalMessage).
-func (rn *RawNode) AppendState(b []byte, rename func(id uint64) uint64) []byte {
-	e := encoder{b: b, rename: rename}
-	e.member(rn.raft)
-	return e.b
+// AppendState implements hooks.Hooks, which says what the encoding leaves out.
+func (r nodeHooks) AppendState(b []byte, rename func(id uint64) uint64) []byte {
+	e := encoder{hooks.Encoder{Out: b, Rename: rename}}
+	e.member(r.raft)
+	return e.Out
 }
 
-// encoder appends values to b. Numbers are varints, and lists begin with their length. So it is
-// always clear where a value ends, and different values never give the same bytes.
-type encoder struct {
-	b      []byte
-	rename func(id uint64) uint64
-}
+// The Encoder recognizes the key of a read by its length.
+var _ [readKeyBytes]byte = [hooks.ReadKeyBytes]byte{}
 
-func (e *encoder) number(n uint64) { e.b = binary.AppendUvarint(e.b, n) }
-
-func (e *encoder) count(n int) { e.number(uint64(n)) }
-
-func (e *encoder) flag(set bool) {
-	if set {
-		e.b = append(e.b, 1)
-	} else {
-		e.b = append(e.b, 0)
-	}
-}
-
-func (e *encoder) bytes(b []byte) {
-	e.count(len(b))
-	e.b = append(e.b, b...)
-}
-
-func (e *encoder) id(id uint64) { e.number(e.name(id)) }
-
-func (e *encoder) name(id uint64) uint64 {
-	if id == None || e.rename == nil {
-		return id
-	}
-	return e.rename(id)
-}
-
-func (e *encoder) ids(ids []uint64) {
-	e.count(len(ids))
-	var array [9]uint64
-	names := array[:0]
-	for _, id := range ids {
-		names = append(names, e.name(id))
-	}
-	slices.Sort(names)
-	for _, n := range names {
-		e.number(n)
-	}
-}
+// encoder adds the parts of a member to a hooks.Encoder.
+type encoder struct{ hooks.Encoder }
 
 // byName calls visit(i) for each i in [0, n), ordered by the name of member id(i). If names are
 // equal, the lower i comes first.
@@ -97,7 +31,7 @@ func (e *encoder) byName(n int, id func(i int) uint64, visit func(i int)) {
 	var array [9]place
 	places := array[:0]
 	for i := range n {
-		p := place{name: e.name(id(i)), i: i}
+		p := place{name: e.Name(id(i)), i: i}
 		k := i
 		for k > 0 && places[k-1].name > p.name {
 			k--
@@ -115,40 +49,40 @@ func (e *encoder) beyond(n, limit uint64) {
 	if n <= limit {
 		n = 0
 	}
-	e.number(n)
+	e.Number(n)
 }
 
 // until encodes how many ticks remain before the given tick, or 0 if that tick has passed.
-func (e *encoder) until(tick, now uint64) { e.number(max(tick, now) - now) }
+func (e *encoder) until(tick, now uint64) { e.Number(max(tick, now) - now) }
 
 func (e *encoder) member(r *raft) {
-	e.flag(r.ended())
+	e.Flag(r.ended())
 	if r.ended() {
 		return
 	}
-	e.flag(r.storingMark)
+	e.Flag(r.storingMark)
 	if r.storingMark { // the last Ready has these values
-		e.number(r.out.handedCommit)
-		e.number(r.catchUp)
+		e.Number(r.out.handedCommit)
+		e.Number(r.catchUp)
 	}
-	e.id(r.id)
-	e.number(r.term)
-	e.id(r.vote)
-	e.number(r.incarnation)
-	e.number(uint64(r.state))
-	e.id(r.lead)
-	e.id(r.termLeader)
+	e.ID(r.id)
+	e.Number(r.term)
+	e.ID(r.vote)
+	e.Number(r.incarnation)
+	e.Number(uint64(r.state))
+	e.ID(r.lead)
+	e.ID(r.termLeader)
 	e.beyond(r.toldTerm, r.term)
-	e.number(r.leaderEpoch)
+	e.Number(r.leaderEpoch)
 	// catchUp only matters if it is greater than the commit index.
 	e.beyond(r.catchUp, r.log.committed)
-	e.flag(r.forced)
-	e.flag(r.yielded)
+	e.Flag(r.forced)
+	e.Flag(r.yielded)
 	e.config(r.conf)
-	e.number(r.confIndex)
-	e.flag(r.restored != nil)
+	e.Number(r.confIndex)
+	e.Flag(r.restored != nil)
 	if r.restored != nil {
-		e.number(r.restored.index)
+		e.Number(r.restored.index)
 		e.config(r.restored.conf)
 	}
 	e.clock(r)
@@ -158,7 +92,7 @@ func (e *encoder) member(r *raft) {
 	}
 	e.outbox(r)
 	e.reads(r)
-	e.flag(r.tally != nil)
+	e.Flag(r.tally != nil)
 	if r.tally != nil {
 		e.ballots(r.tally.votes)
 		e.ballots(r.tally.ofTerm)
@@ -170,49 +104,49 @@ func (e *encoder) member(r *raft) {
 }
 
 func (e *encoder) config(c confchange.Config) {
-	e.ids(c.Voters)
-	e.ids(c.VotersOutgoing())
-	e.ids(c.Learners)
-	e.ids(c.LearnersNext())
-	e.flag(c.AutoLeave())
+	e.IDs(c.Voters)
+	e.IDs(c.VotersOutgoing())
+	e.IDs(c.Learners)
+	e.IDs(c.LearnersNext())
+	e.Flag(c.AutoLeave())
 }
 
 func (e *encoder) clock(r *raft) {
 	c := &r.clock
-	e.count(c.election)
-	e.count(c.timeout)
+	e.Count(c.election)
+	e.Count(c.timeout)
 	e.until(c.noVoteUntil, c.now)
-	e.flag(r.timeoutDeferred())
-	e.count(r.slowVotes)
+	e.Flag(r.timeoutDeferred())
+	e.Count(r.slowVotes)
 }
 
 func (e *encoder) log(l *raftLog) {
-	e.number(l.firstIndex())
-	e.number(l.committed)
-	e.number(l.applyingIndex)
-	e.number(l.applied)
-	e.number(l.writingIndex)
-	e.number(l.durable)
+	e.Number(l.firstIndex())
+	e.Number(l.committed)
+	e.Number(l.applyingIndex)
+	e.Number(l.applied)
+	e.Number(l.writingIndex)
+	e.Number(l.durable)
 	applying := l.applying.orEmpty()
-	e.count(len(applying.batches))
+	e.Count(len(applying.batches))
 	for _, a := range applying.batches {
-		e.number(a.last)
-		e.number(a.bytes)
+		e.Number(a.last)
+		e.Number(a.bytes)
 	}
-	e.flag(l.snapshot != nil)
+	e.Flag(l.snapshot != nil)
 	if l.snapshot != nil {
-		e.snapshot(l.snapshot)
-		e.flag(l.snapshotHanded)
+		e.Snapshot(l.snapshot)
+		e.Flag(l.snapshotHanded)
 	}
 	e.terms(l)
 	// l.offset affects the messages: no append mixes entries below l.offset with later ones.
-	e.number(l.offset)
-	e.count(len(l.unstable.entries))
+	e.Number(l.offset)
+	e.Count(len(l.unstable.entries))
 	for _, entry := range l.unstable.entries {
-		e.entry(entry)
+		e.Entry(entry)
 	}
-	e.number(l.bytes)
-	e.number(applying.bytes)
+	e.Number(l.bytes)
+	e.Number(applying.bytes)
 }
 
 // terms encodes the known terms of entries that are only in the Storage or already compacted.
@@ -221,28 +155,28 @@ func (e *encoder) terms(l *raftLog) {
 		if run.index >= l.offset {
 			break
 		}
-		e.flag(true)
-		e.number(run.index)
-		e.number(run.term)
+		e.Flag(true)
+		e.Number(run.index)
+		e.Number(run.term)
 	}
-	e.flag(false)
+	e.Flag(false)
 }
 
 // fetches encodes the state that exists only for Config.BackgroundFetch.
 func (e *encoder) fetches(r *raft) {
 	applying := r.log.applying.orEmpty()
 	e.fetch(applying.fetch)
-	e.count(len(applying.fetched))
+	e.Count(len(applying.fetched))
 	e.beyond(r.log.confBound, r.log.applyingIndex)
-	e.number(uint64(r.hangs))
-	e.id(r.hungFor)
+	e.Number(uint64(r.hangs))
+	e.ID(r.hungFor)
 	if r.leader == nil {
 		return
 	}
 	queued, table := r.leader.fetches, r.leader.table
-	e.count(len(queued))
+	e.Count(len(queued))
 	e.byName(len(queued), func(i int) uint64 { return queued[i].For }, func(i int) { e.fetch(queued[i]) })
-	e.byName(len(table), func(i int) uint64 { return table[i].ID }, func(i int) { e.flag(table[i].Fetching) })
+	e.byName(len(table), func(i int) uint64 { return table[i].ID }, func(i int) { e.Flag(table[i].Fetching) })
 	e.watch(r)
 }
 
@@ -252,54 +186,54 @@ func (e *encoder) watch(r *raft) {
 	if w == nil {
 		w = r.newFetchWatch()
 	}
-	e.count(w.limit)
-	e.id(w.tried)
-	e.count(w.pause)
+	e.Count(w.limit)
+	e.ID(w.tried)
+	e.Count(w.pause)
 	waits := slices.DeleteFunc(slices.Clone(w.waits), func(f fetchWait) bool { return f.age == 0 || r.hasEnded(f) })
-	e.count(len(waits))
+	e.Count(len(waits))
 	e.byName(len(waits), func(i int) uint64 { return waits[i].follower }, func(i int) {
-		e.id(waits[i].follower)
-		e.flag(waits[i].snapshot)
-		e.count(waits[i].age)
+		e.ID(waits[i].follower)
+		e.Flag(waits[i].snapshot)
+		e.Count(waits[i].age)
 	})
 	if !slices.ContainsFunc(waits, func(f fetchWait) bool { return f.age+1 >= w.limit }) {
 		return
 	}
 	// The next check may hand over. Only then do the order of ids and the last responses matter.
 	for _, pr := range r.leader.table {
-		e.id(pr.ID)
+		e.ID(pr.ID)
 		e.until(pr.HeardAt+uint64(r.cfg.ElectionTick), r.clock.now)
 	}
 }
 
 func (e *encoder) fetch(f Fetch) {
-	e.id(f.For)
+	e.ID(f.For)
 	for _, n := range [...]uint64{f.Term, f.Epoch, f.Lo, f.Hi, f.MaxBytes} {
-		e.number(n)
+		e.Number(n)
 	}
 }
 
 func (e *encoder) outbox(r *raft) {
 	o := &r.out
-	e.id(o.soft.Lead)
-	e.number(uint64(o.soft.RaftState))
+	e.ID(o.soft.Lead)
+	e.Number(uint64(o.soft.RaftState))
 	// A hard state never returns to an earlier value. So it is enough to encode whether it changed.
-	e.flag(r.hardStateChanged())
-	e.flag(r.hasHardState) // encoded because Bootstrap depends on it
-	e.count(o.writePosition(o.version))
+	e.Flag(r.hardStateChanged())
+	e.Flag(r.hasHardState) // encoded because Bootstrap depends on it
+	e.Count(o.writePosition(o.version))
 	writes := o.waitingOrEmpty().writes
-	e.count(len(writes))
+	e.Count(len(writes))
 	for _, w := range writes {
 		e.beyond(w.last, r.log.durable)
-		e.flag(w.snapshot > 0 && w.snapshot == r.log.snapshot.GetMetadata().GetIndex())
+		e.Flag(w.snapshot > 0 && w.snapshot == r.log.snapshot.GetMetadata().GetIndex())
 	}
-	e.count(o.waitingOrEmpty().voteTicks)
-	e.flag(o.waitingOrEmpty().termDurable)
+	e.Count(o.waitingOrEmpty().voteTicks)
+	e.Flag(o.waitingOrEmpty().termDurable)
 	e.beyond(o.waitingOrEmpty().permitted, r.log.committed)
 	e.held(o)
 	ready := o.ready.pending
-	e.count(len(ready))
-	e.byName(len(ready), func(i int) uint64 { return ready[i].To }, func(i int) { e.message(ready[i]) })
+	e.Count(len(ready))
+	e.byName(len(ready), func(i int) uint64 { return ready[i].To }, func(i int) { e.Message(ready[i]) })
 }
 
 // writePosition returns which of the pending writes makes this version of the hard state durable: 1
@@ -322,25 +256,25 @@ func (o *outbox) writePosition(version uint64) int {
 // together. Their order has no effect, so they are sorted by receiver.
 func (e *encoder) held(o *outbox) {
 	held := o.waitingOrEmpty().held
-	e.count(len(held))
+	e.Count(len(held))
 	for rest := held; len(rest) > 0; {
 		write, n := o.writePosition(rest[0].version), 1
 		for !isAck(rest[0].Message) && n < len(rest) && !isAck(rest[n].Message) && o.writePosition(rest[n].version) == write {
 			n++
 		}
 		e.byName(n, func(i int) uint64 { return rest[i].To }, func(i int) {
-			e.count(write)
-			e.message(rest[i].Message)
+			e.Count(write)
+			e.Message(rest[i].Message)
 		})
 		rest = rest[n:]
 	}
 }
 
 func (e *encoder) ballots(votes []ballot) {
-	e.count(len(votes))
+	e.Count(len(votes))
 	e.byName(len(votes), func(i int) uint64 { return votes[i].id }, func(i int) {
-		e.id(votes[i].id)
-		e.flag(votes[i].granted)
+		e.ID(votes[i].id)
+		e.Flag(votes[i].granted)
 	})
 }
 
@@ -349,17 +283,17 @@ func (e *encoder) transfer(r *raft) {
 	if t == nil {
 		t = &transfer{}
 	}
-	e.id(t.target)
+	e.ID(t.target)
 	if t.target != None {
-		e.number(r.clock.now - t.began)
-		e.number(t.grace)
+		e.Number(r.clock.now - t.began)
+		e.Number(t.grace)
 	}
-	e.flag(t.timeoutNowSent)
-	e.id(t.awaitedTarget)
-	e.count(len(t.results.pending))
+	e.Flag(t.timeoutNowSent)
+	e.ID(t.awaitedTarget)
+	e.Count(len(t.results.pending))
 	for _, result := range t.results.pending {
-		e.id(result.Target)
-		e.flag(result.Err == nil)
+		e.ID(result.Target)
+		e.Flag(result.Err == nil)
 	}
 }
 
@@ -368,55 +302,55 @@ func (e *encoder) reads(r *raft) {
 	if rd == nil {
 		rd = &reads{}
 	}
-	e.number(rd.sequence)
-	e.flag(rd.incarnationRaised)
-	e.count(rd.pending)
+	e.Number(rd.sequence)
+	e.Flag(rd.incarnationRaised)
+	e.Count(rd.pending)
 	e.readList(r, rd.arrived)
-	e.number(rd.round)
-	e.number(rd.confirmed)
-	e.count(len(rd.rounds))
+	e.Number(rd.round)
+	e.Number(rd.confirmed)
+	e.Count(len(rd.rounds))
 	for _, batch := range rd.rounds {
-		e.number(batch.round)
-		e.number(batch.index)
+		e.Number(batch.round)
+		e.Number(batch.index)
 		e.readList(r, batch.reads)
 	}
 	e.lease(r, rd)
-	e.count(len(rd.asked))
+	e.Count(len(rd.asked))
 	for _, a := range rd.asked {
-		e.count(len(a.keys))
+		e.Count(len(a.keys))
 		for _, key := range a.keys {
-			e.readKey(key, r.id)
+			e.ReadKey(key, r.id)
 		}
 		e.readList(r, a.reads)
 		e.until(a.at+r.readRetryTicks(), r.clock.now)
 	}
-	e.count(len(rd.held))
+	e.Count(len(rd.held))
 	for _, h := range rd.held {
 		e.readList(r, []read{h.read})
-		e.number(h.index)
-		e.number(h.round)
+		e.Number(h.index)
+		e.Number(h.round)
 		e.until(h.retryAt, r.clock.now)
 	}
-	e.count(len(rd.states.pending))
+	e.Count(len(rd.states.pending))
 	for _, s := range rd.states.pending {
-		e.number(rd.nextID - s.ID)
-		e.number(s.Index)
-		e.flag(s.Err == nil)
+		e.Number(rd.nextID - s.ID)
+		e.Number(s.Index)
+		e.Flag(s.Err == nil)
 	}
 }
 
 func (e *encoder) readList(r *raft, list []read) {
-	e.count(len(list))
+	e.Count(len(list))
 	for _, x := range list {
-		e.id(x.from)
+		e.ID(x.from)
 		if x.from == None {
-			e.number(r.reads.nextID - x.id)
+			e.Number(r.reads.nextID - x.id)
 			continue
 		}
-		e.readKey(x.key, x.from)
-		e.number(x.epoch)
-		e.flag(x.confirmed)
-		e.flag(x.holds)
+		e.ReadKey(x.key, x.from)
+		e.Number(x.epoch)
+		e.Flag(x.confirmed)
+		e.Flag(x.holds)
 	}
 }
 
@@ -428,69 +362,69 @@ func (e *encoder) lease(r *raft, rd *reads) {
 		end = rd.leaseStart + r.leaseTicks()
 	}
 	e.until(end, r.clock.now)
-	e.count(len(rd.roundStarts))
+	e.Count(len(rd.roundStarts))
 	for _, s := range rd.roundStarts {
-		e.number(s.round)
+		e.Number(s.round)
 		e.until(s.tick+r.leaseTicks(), r.clock.now)
 	}
 }
 
 func (e *encoder) leadership(r *raft) {
 	l := r.leader
-	e.number(l.lastEpoch)
+	e.Number(l.lastEpoch)
 	removed := l.removed.all()
-	e.count(len(removed))
+	e.Count(len(removed))
 	e.byName(len(removed), func(i int) uint64 { return removed[i].id }, func(i int) {
-		e.id(removed[i].id)
-		e.number(removed[i].last)
+		e.ID(removed[i].id)
+		e.Number(removed[i].last)
 	})
-	e.count(l.heartbeat)
-	e.flag(r.committedInTerm())
+	e.Count(l.heartbeat)
+	e.Flag(r.committedInTerm())
 	if !r.committedInTerm() {
-		e.number(l.termStart)
+		e.Number(l.termStart)
 	}
 	e.beyond(l.settleIndex, r.log.committed)
 	e.beyond(l.pendingConf, r.log.applied)
-	e.number(l.uncommitted)
+	e.Number(l.uncommitted)
 	e.beyond(l.lastAtQuorumCheck, r.log.durable)
-	e.flag(l.pace != nil)
+	e.Flag(l.pace != nil)
 	if p := l.pace; p != nil {
-		e.number(p.index)
-		e.count(p.waited)
-		e.count(p.took)
-		e.count(p.stalledChecks)
+		e.Number(p.index)
+		e.Count(p.waited)
+		e.Count(p.took)
+		e.Count(p.stalledChecks)
 	}
-	e.flag(l.replicate)
-	e.flag(l.noSnapshot)
-	e.count(len(l.table))
+	e.Flag(l.replicate)
+	e.Flag(l.noSnapshot)
+	e.Count(len(l.table))
 	e.byName(len(l.table), func(i int) uint64 { return l.table[i].ID }, func(i int) { e.progress(r, &l.table[i]) })
 }
 
 func (e *encoder) progress(r *raft, p *progress.Progress) {
-	e.id(p.ID)
-	e.number(p.Match)
-	e.number(p.Next)
-	e.number(uint64(p.State))
-	e.flag(p.Incoming)
-	e.flag(p.Outgoing)
-	e.flag(p.RecentActive || p.ID == r.id)
-	e.flag(p.ProbeSent)
-	e.flag(p.LargeProbe)
-	e.flag(p.Suspected)
-	e.flag(p.Due)
+	e.ID(p.ID)
+	e.Number(p.Match)
+	e.Number(p.Next)
+	e.Number(uint64(p.State))
+	e.Flag(p.Incoming)
+	e.Flag(p.Outgoing)
+	e.Flag(p.RecentActive || p.ID == r.id)
+	e.Flag(p.ProbeSent)
+	e.Flag(p.LargeProbe)
+	e.Flag(p.Suspected)
+	e.Flag(p.Due)
 	e.until(p.RepeatAt, r.clock.now)
-	e.number(p.SentCommit)
-	e.number(p.UnusedRound)
+	e.Number(p.SentCommit)
+	e.Number(p.UnusedRound)
 	e.beyond(p.Awaited, r.log.committed)
 	e.beyond(p.Permitted, r.log.committed)
-	e.number(p.SearchedFrom)
-	e.number(p.PendingSnapshot)
-	e.number(p.Epoch)
+	e.Number(p.SearchedFrom)
+	e.Number(p.PendingSnapshot)
+	e.Number(p.Epoch)
 	e.beyond(p.AckedRound, r.reads.confirmedRound())
-	e.count(p.Inflights.Count())
+	e.Count(p.Inflights.Count())
 	for i := range p.Inflights.Count() {
 		last, bytes := p.Inflights.At(i)
-		e.number(last)
-		e.number(bytes)
+		e.Number(last)
+		e.Number(bytes)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/internal/testing/memcluster"
 )
 
@@ -32,7 +33,7 @@ func BenchmarkAppendState(b *testing.B) {
 			var state []byte
 			b.ReportAllocs()
 			for b.Loop() {
-				state = rn.AppendState(state[:0], rename)
+				state = hooks.Of(rn).AppendState(state[:0], rename)
 			}
 			b.ReportMetric(float64(len(state)), "bytes/state")
 		})

@@ -12,10 +12,11 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/raftpb"
 )
 
-// These tests cover RawNode.AppendState and the encodings of messages. Programs that explore states
+// These tests cover Hooks.AppendState and the encodings of messages. Programs that explore states
 // use the encodings to recognize equal states, even if the members have other ids.
 
 // naming gives members new ids: naming[oldID] is the new id.
@@ -88,15 +89,15 @@ func (b *body) clone() *body {
 
 // state encodes the member and the state of its caller, with the new ids of the members.
 func (b *body) state(n naming) []byte {
-	s := b.rn.AppendState(nil, n.of)
+	s := hooks.Of(b.rn).AppendState(nil, n.of)
 	s = fmt.Appendf(s, "|%d %d %d|", len(b.writes), len(b.applying), b.applied)
 	conf := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{ConfState: b.conf}}
-	s = raft.AppendCanonicalSnapshot(s, conf, n.of)
+	s = hooks.AppendCanonicalSnapshot(s, conf, n.of)
 	for _, rd := range b.writes {
 		s = appendReady(s, n, rd)
 	}
 	for _, e := range b.applying {
-		s = raft.AppendCanonicalEntry(s, e, n.of)
+		s = hooks.AppendCanonicalEntry(s, e, n.of)
 	}
 	hs, _, _ := b.disk.InitialState()
 	s = appendHardState(s, n, hs)
@@ -105,11 +106,11 @@ func (b *body) state(n naming) []byte {
 	term, _ := b.disk.Term(first - 1)
 	s = fmt.Appendf(s, "|%d %d %d|", first, last, term)
 	snap, _ := b.disk.Snapshot()
-	s = raft.AppendCanonicalSnapshot(s, snap, n.of)
+	s = hooks.AppendCanonicalSnapshot(s, snap, n.of)
 	if last >= first {
 		ents, _ := b.disk.Entries(first, last+1, raft.NoLimit)
 		for _, e := range ents {
-			s = raft.AppendCanonicalEntry(s, e, n.of)
+			s = hooks.AppendCanonicalEntry(s, e, n.of)
 		}
 	}
 	return s
@@ -188,7 +189,7 @@ func (b *body) ready(n naming) (outcome []byte, sent []*raftpb.Message) {
 	messages := slices.Clone(rd.Messages)
 	slices.SortStableFunc(messages, func(a, b *raftpb.Message) int { return int(n[a.To]) - int(n[b.To]) })
 	for _, m := range messages {
-		outcome = raft.AppendCanonicalMessage(outcome, m, n.of)
+		outcome = hooks.AppendCanonicalMessage(outcome, m, n.of)
 	}
 	return outcome, rd.Messages
 }
@@ -260,9 +261,9 @@ func appendHardState(s []byte, n naming, hs *raftpb.HardState) []byte {
 func appendReady(s []byte, n naming, rd raft.Ready) []byte {
 	s = fmt.Appendf(s, "|%v %d %d %v|", rd.HardState != nil, len(rd.Entries), len(rd.CommittedEntries), rd.MustSync)
 	s = appendHardState(s, n, rd.HardState)
-	s = raft.AppendCanonicalSnapshot(s, rd.Snapshot, n.of)
+	s = hooks.AppendCanonicalSnapshot(s, rd.Snapshot, n.of)
 	for _, e := range slices.Concat(rd.Entries, rd.CommittedEntries) {
-		s = raft.AppendCanonicalEntry(s, e, n.of)
+		s = hooks.AppendCanonicalEntry(s, e, n.of)
 	}
 	return s
 }
@@ -499,13 +500,13 @@ var (
 func TestEncodingOfEveryField(t *testing.T) {
 	for _, change := range []proto.Message{oneChange, twoChanges} {
 		m := full(t, change)
-		before := raft.AppendCanonicalMessage(nil, m, nil)
-		require.Equal(t, before, raft.AppendCanonicalMessage(nil, proto.CloneOf(m), nil))
+		before := hooks.AppendCanonicalMessage(nil, m, nil)
+		require.Equal(t, before, hooks.AppendCanonicalMessage(nil, proto.CloneOf(m), nil))
 		for name, other := range altered(m) {
-			require.NotEqual(t, before, raft.AppendCanonicalMessage(nil, other.(*raftpb.Message), nil), name)
+			require.NotEqual(t, before, hooks.AppendCanonicalMessage(nil, other.(*raftpb.Message), nil), name)
 		}
 		for name, other := range altered(change) {
-			require.NotEqual(t, before, raft.AppendCanonicalMessage(nil, full(t, other), nil), name)
+			require.NotEqual(t, before, hooks.AppendCanonicalMessage(nil, full(t, other), nil), name)
 		}
 	}
 }
@@ -520,18 +521,18 @@ func TestEncodingRenamesMembers(t *testing.T) {
 	cs := renamed.Snapshot.Metadata.ConfState
 	cs.Voters, cs.VotersOutgoing, cs.LearnersNext = []uint64{3, 1}, []uint64{2}, []uint64{2}
 	m := full(t, twoChanges)
-	require.Equal(t, raft.AppendCanonicalMessage(nil, renamed, nil), raft.AppendCanonicalMessage(nil, m, swapped))
+	require.Equal(t, hooks.AppendCanonicalMessage(nil, renamed, nil), hooks.AppendCanonicalMessage(nil, m, swapped))
 	for i, entry := range m.Entries {
-		require.Equal(t, raft.AppendCanonicalEntry(nil, renamed.Entries[i], nil), raft.AppendCanonicalEntry(nil, entry, swapped))
+		require.Equal(t, hooks.AppendCanonicalEntry(nil, renamed.Entries[i], nil), hooks.AppendCanonicalEntry(nil, entry, swapped))
 	}
-	require.Equal(t, raft.AppendCanonicalSnapshot(nil, renamed.Snapshot, nil),
-		raft.AppendCanonicalSnapshot(nil, m.Snapshot, swapped))
-	require.Equal(t, raft.AppendCanonicalSnapshot(nil, &raftpb.Snapshot{}, nil), raft.AppendCanonicalSnapshot(nil, nil, nil))
+	require.Equal(t, hooks.AppendCanonicalSnapshot(nil, renamed.Snapshot, nil),
+		hooks.AppendCanonicalSnapshot(nil, m.Snapshot, swapped))
+	require.Equal(t, hooks.AppendCanonicalSnapshot(nil, &raftpb.Snapshot{}, nil), hooks.AppendCanonicalSnapshot(nil, nil, nil))
 }
 
 func TestEncodingOfInvalidChange(t *testing.T) {
 	broken := func(data string) []byte {
-		return raft.AppendCanonicalEntry(nil, &raftpb.Entry{Type: raftpb.EntryConfChange, Data: []byte(data)}, swapped)
+		return hooks.AppendCanonicalEntry(nil, &raftpb.Entry{Type: raftpb.EntryConfChange, Data: []byte(data)}, swapped)
 	}
 	require.Equal(t, broken("\xff1"), broken("\xff1"))
 	require.NotEqual(t, broken("\xff1"), broken("\xff2"))
@@ -565,10 +566,10 @@ func TestEncodingRenamesReadKeys(t *testing.T) {
 	}
 	one, three := ask(1, 2), ask(3, 1)
 	require.NotEqual(t, one.Entries[0].Data, three.Entries[0].Data)
-	require.Equal(t, raft.AppendCanonicalMessage(nil, three, nil), raft.AppendCanonicalMessage(nil, one, swapped))
-	require.Equal(t, raft.AppendCanonicalMessage(nil, answer(three), nil),
-		raft.AppendCanonicalMessage(nil, answer(one), swapped))
+	require.Equal(t, hooks.AppendCanonicalMessage(nil, three, nil), hooks.AppendCanonicalMessage(nil, one, swapped))
+	require.Equal(t, hooks.AppendCanonicalMessage(nil, answer(three), nil),
+		hooks.AppendCanonicalMessage(nil, answer(one), swapped))
 	foreign := answer(one)
 	foreign.Entries = three.Entries
-	require.NotEqual(t, raft.AppendCanonicalMessage(nil, foreign, nil), raft.AppendCanonicalMessage(nil, answer(one), nil))
+	require.NotEqual(t, hooks.AppendCanonicalMessage(nil, foreign, nil), hooks.AppendCanonicalMessage(nil, answer(one), nil))
 }

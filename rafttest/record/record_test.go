@@ -75,7 +75,7 @@ func TestReadOnlyCallsAreNotRecorded(t *testing.T) {
 	require.NoError(t, err)
 
 	clone := m.Clone(nil, nil)
-	assert.Equal(t, m.AppendState(nil, nil), clone.AppendState(nil, nil))
+	assert.Equal(t, m.Status(), clone.Status())
 	require.NoError(t, clone.Propose([]byte("of the clone")))
 	_, err = clone.Ready()
 	require.NoError(t, err)

@@ -4,6 +4,7 @@
 //	hooks.go     what replica may do to a raft.RawNode
 //	log.go       what it shares with raftlog
 //	observer.go  what rafttest sees of a member
+//	encoder.go   how a model checker encodes states and messages
 package hooks
 
 import "github.com/raft/raft/raftpb"
@@ -60,6 +61,35 @@ type Hooks interface {
 	// PermitAll lets a leader send a follower permits for its whole log, as if that follower had
 	// proposed the last entry.
 	PermitAll(follower uint64)
+
+	// AppendState appends an encoding of this member's state to b, and returns the longer slice. If two
+	// members have equal Configs, equal Storages and equal encodings, they behave equally from then on.
+	// Tools such as model checkers use this to recognize a state that they have seen. Encodings of
+	// different versions of the library cannot be compared.
+	//
+	// rename supports symmetry reduction: it maps a member's id to the name that stands for it in the
+	// encoding. Different members need different names. If rename is nil, the ids are used. Sets of
+	// members are sorted by their new names. So if two states differ only in the ids of the members, a
+	// suitable rename makes their encodings equal.
+	//
+	// The encoding replaces some things, or leaves them out:
+	//
+	//   - Times are relative: the number of ticks until a future event. Past events are left out.
+	//   - A Mark that is not acknowledged yet is replaced by the position of its write among the
+	//     unacknowledged ones. If a caller encodes Marks, it must subtract the last acknowledged Mark.
+	//   - The id of a read on this member is replaced by the number of later reads. If a caller encodes
+	//     ids, it must do the same.
+	//   - The order of two messages to different members is left out if it has no effect.
+	//   - The texts of errors are left out, and everything about a member that has stopped.
+	//   - Caches, BasicStatus.ConfigVersion, and the fields of Status after Progress are left out.
+	//
+	// Two things are not replaced: the keys of reads that were sent to a leader, and the numbers of
+	// heartbeat rounds. Messages in flight contain them, and an old number must not equal a new one.
+	//
+	// The caller must encode the rest: Storage, Config, the state that determines the next numbers of
+	// Config.Rand, each Fetch that it has taken and not answered, and messages in flight to or from
+	// this member (see AppendCanonicalMessage).
+	AppendState(b []byte, rename func(id uint64) uint64) []byte
 }
 
 // The warning of a voter whose campaigns have long been in vain.

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/raftpb"
 )
@@ -62,14 +63,14 @@ func (w *Encoder) flags(flags ...bool) {
 func (w *Encoder) entries(ents []*raftpb.Entry) {
 	w.numbers(uint64(len(ents)))
 	for _, e := range ents {
-		w.b = raft.AppendCanonicalEntry(w.b, e, w.rename)
+		w.b = hooks.AppendCanonicalEntry(w.b, e, w.rename)
 	}
 }
 
 func (w *Encoder) snapshot(s *raftpb.Snapshot) {
 	w.flags(s != nil)
 	if s != nil {
-		w.b = raft.AppendCanonicalSnapshot(w.b, s, w.rename)
+		w.b = hooks.AppendCanonicalSnapshot(w.b, s, w.rename)
 	}
 }
 
@@ -86,7 +87,7 @@ func (w *Encoder) hard(hs *raftpb.HardState) {
 // Packet writes a message and its sender.
 func (w *Encoder) Packet(p *Packet) {
 	w.id(p.Sender)
-	w.b = raft.AppendCanonicalMessage(w.b, p.Message, w.rename)
+	w.b = hooks.AppendCanonicalMessage(w.b, p.Message, w.rename)
 }
 
 // Member writes a member with its disk.
@@ -94,7 +95,7 @@ func (w *Encoder) Member(m *Member) {
 	w.id(m.ID)
 	w.flags(m.Up(), m.Started, m.Removed, m.Lost, m.Paused)
 	if m.Up() {
-		w.b = m.Node.AppendState(w.b, w.rename)
+		w.b = hooks.Of(m.Node).AppendState(w.b, w.rename)
 	}
 	w.disk(m.Disk)
 	w.numbers(uint64(len(m.Batches)))
@@ -208,7 +209,7 @@ func (w *Encoder) Known(t *Truth) {
 		w.numbers(uint64(len(at)))
 		for _, k := range at {
 			w.numbers(k.prevTerm)
-			w.b = raft.AppendCanonicalEntry(w.b, k.entry, w.rename)
+			w.b = hooks.AppendCanonicalEntry(w.b, k.entry, w.rename)
 		}
 	}
 }
