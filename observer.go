@@ -7,11 +7,10 @@ import (
 
 // startObserver returns nil unless the member is watched.
 func (c *Config) startObserver(hs *raftpb.HardState, cs *raftpb.ConfState) hooks.Observer {
-	carrier, watched := c.Logger.Handler().(hooks.Carrier)
-	if !watched {
+	if c.Observer == nil {
 		return nil
 	}
-	return carrier.Observe(hooks.Start{
+	return c.Observer(hooks.Start{
 		ID: c.ID, Storage: c.Storage, HardState: hs, ConfState: cs, Applied: c.Applied, ElectionTick: c.ElectionTick,
 		BackgroundFetch: c.BackgroundFetch,
 	})

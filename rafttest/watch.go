@@ -22,7 +22,7 @@ import (
 // what may have caused that. It works with a Node or a RawNode, in real or virtual time. It uses no clock, starts no
 // goroutine, and needs a bounded amount of memory.
 //
-// The function wraps Config.Logger, so do not set that field afterwards. A watched member also reads its Storage when it
+// The function sets Config.Observer, so a copy of the Config is watched too. A watched member also reads its Storage when it
 // prepares a Ready and when you acknowledge one. So stop a Node before you close its Storage. Watch never calls Snapshot
 // on a Storage that you wrote. With Config.BackgroundFetch, it calls Entries only while the member starts.
 //
@@ -83,10 +83,10 @@ func (w *watcher) end() {
 		}
 	}
 	for id, cfg := range w.configs {
-		if !w.cluster.Status(id).Watched() && !watch.IsAttached(cfg) {
+		// A complete Config may stay unused, as in a test of a start that fails.
+		if !w.cluster.Status(id).Watched() && (cfg.Observer == nil || cfg.Storage == nil) {
 			w.t.Errorf("rafttest: %v", rule.Setup.Findingf("member %d was not watched, so nothing was checked: "+
-				"Watch observes a member by wrapping its Config.Logger, but that field was replaced afterwards; "+
-				"set Config.Logger before you pass the Config to Watch", id))
+				"pass its complete Config to Watch, and start it from that Config or a copy", id))
 		}
 	}
 }

@@ -568,15 +568,63 @@ func TestWatchIsSilentAfterTheTest(t *testing.T) {
 	assert.Empty(t, c.reports.errors)
 }
 
-func TestWatchNoticesAReplacedLogger(t *testing.T) {
+func TestWatchFollowsItsConfig(t *testing.T) {
+	const breach, unwatched = "WriteBeforeAck", "member 1 was not watched"
+	type watcher = func(*raft.Config)
+	for name, tt := range map[string]struct {
+		prepare func(cfg *raft.Config, watch watcher, logger *slog.Logger) *raft.Config
+		want    string
+	}{
+		"the logger is set first": {want: breach, prepare: func(cfg *raft.Config, watch watcher, logger *slog.Logger) *raft.Config {
+			cfg.Logger = logger
+			watch(cfg)
+			return cfg
+		}},
+		"the logger is set last": {want: breach, prepare: func(cfg *raft.Config, watch watcher, logger *slog.Logger) *raft.Config {
+			watch(cfg)
+			cfg.Logger = logger
+			return cfg
+		}},
+		"the Config is copied": {want: breach, prepare: func(cfg *raft.Config, watch watcher, logger *slog.Logger) *raft.Config {
+			watch(cfg)
+			copied := *cfg
+			copied.Logger = logger
+			return &copied
+		}},
+		"the Config is overwritten": {want: unwatched, prepare: func(cfg *raft.Config, watch watcher, logger *slog.Logger) *raft.Config {
+			watch(cfg)
+			*cfg = raft.Config{ID: 1, Storage: cfg.Storage, Logger: logger}
+			return cfg
+		}},
+		"only the logger is passed on": {want: unwatched, prepare: func(cfg *raft.Config, watch watcher, logger *slog.Logger) *raft.Config {
+			partial := &raft.Config{ID: 1, Logger: logger}
+			watch(partial)
+			cfg.Logger = partial.Logger
+			return cfg
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			reports := &watchedTest{TB: t}
+			var logged bytes.Buffer
+			cfg := &raft.Config{ID: 1, Storage: raft.NewMemoryStorage()}
+			node, err := raft.NewRawNode(tt.prepare(cfg, rafttest.Watch(reports), slog.New(slog.NewTextHandler(&logged, nil))))
+			require.NoError(t, err)
+			require.NoError(t, node.Bootstrap(threePeers))
+			_, err = node.Ready()
+			require.NoError(t, err)
+			node.Advance() // without a write
+			reports.end()
+			assert.Contains(t, reports.firstError(), tt.want)
+			assert.Contains(t, logged.String(), "started")
+		})
+	}
+}
+
+func TestWatchAllowsAnUnusedConfig(t *testing.T) {
 	reports := &watchedTest{TB: t}
-	cfg := &raft.Config{ID: 1, Storage: raft.NewMemoryStorage()}
-	rafttest.Watch(reports)(cfg)
-	cfg.Logger = slog.New(slog.DiscardHandler)
-	_, err := raft.NewRawNode(cfg)
-	require.NoError(t, err)
+	rafttest.Watch(reports)(&raft.Config{ID: 1, Storage: raft.NewMemoryStorage()})
 	reports.end()
-	assert.Contains(t, reports.firstError(), "member 1 was not watched")
+	assert.Empty(t, reports.errors)
 }
 
 func TestWatchKeepsARecordingReplayable(t *testing.T) {

@@ -56,10 +56,10 @@ func startOnServer(s rafttest.Server) (rafttest.Process, error) {
 	defer disk.Unmount(s.Dir) // a member keeps the file system that it has found
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	m, err := replica.Open(ctx, replica.Config{
+	m, err := replica.OpenObserved(ctx, replica.Config{
 		ID: s.ID, Dir: s.Dir, Members: s.Members, Join: s.Join, Listener: s.Listener, Dial: s.Dial,
-		Plaintext: true, SnapshotBytes: 600, Logger: watchingLogger(s),
-	}, &pairStore{values: map[string]string{}})
+		Plaintext: true, SnapshotBytes: 600, Logger: slog.New(slog.DiscardHandler),
+	}, observerOf(s), &pairStore{values: map[string]string{}})
 	if err != nil {
 		return rafttest.Process{}, err
 	}
@@ -88,13 +88,11 @@ func startOnServer(s rafttest.Server) (rafttest.Process, error) {
 	}, nil
 }
 
-// watchingLogger returns a logger that puts the core of a member under Server.Watch.
-func watchingLogger(s rafttest.Server) *slog.Logger {
+// observerOf returns an observer that puts the core of a member under Server.Watch.
+func observerOf(s rafttest.Server) hooks.Observe {
 	cfg := &raft.Config{ID: s.ID, Storage: raft.NewMemoryStorage()} // the observer gets the real Storage from the core
 	s.Watch(cfg)
-	watching := cfg.Logger.Handler().(hooks.Carrier)
-	observe := func(start hooks.Start) hooks.Observer { return withoutNotices{watching.Observe(start)} }
-	return slog.New(hooks.Carrier{Handler: watching.Handler, Observe: observe})
+	return func(start hooks.Start) hooks.Observer { return withoutNotices{cfg.Observer(start)} }
 }
 
 // withoutNotices hides the commit notices that a leader makes up, and that no Ready has had.

@@ -53,6 +53,11 @@ func Open[M Machine[C, R], C, R any](ctx context.Context, cfg Config, machine M)
 	if err != nil {
 		return nil, err
 	}
+	return startAlone[M, C, R](ctx, h, machine)
+}
+
+// startAlone starts the only member of h. If that fails, it closes h.
+func startAlone[M Machine[C, R], C, R any](ctx context.Context, h *Host, machine M) (*Member[M, C, R], error) {
 	m, err := Start[M, C, R](ctx, h, Group{}, machine)
 	if err != nil {
 		return nil, errors.Join(err, h.Close())

@@ -194,7 +194,7 @@ func TestNoBootstrapInADirectoryNamedTilde(t *testing.T) {
 	}
 	require.NoError(t, os.Rename(cfg.Dir, "~"))
 	for _, cfg.Dir = range []string{"~", "data~"} { // a member with data, and another name
-		cfg.Logger = nil // not under Watch, because these are two clusters
+		cfg.Watch = nil // these are two clusters
 		require.NoError(t, must.Do(member.Start(t.Context(), cfg)).Close())
 	}
 }

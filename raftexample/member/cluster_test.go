@@ -163,7 +163,7 @@ func (c *cluster) url(id uint64) string { return c.scheme + "://" + c.addrs[id] 
 func (c *cluster) config(id uint64) member.Config {
 	cfg := c.base
 	cfg.ID, cfg.Dir, cfg.ClientAddr = id, filepath.Join(c.dir, strconv.FormatUint(id, 10)), "127.0.0.1:0"
-	cfg.Logger = c.watched(id, cfg.Logger)
+	cfg.Watch = c.watch
 	cfg.DialContext = c.links.dialer(c.addrs[id])
 	if disk, ok := c.disks[id]; ok {
 		cfg.FS = disk
@@ -182,16 +182,8 @@ func (c *cluster) config(id uint64) member.Config {
 	return cfg
 }
 
-// watched returns a logger that puts a member under rafttest.Watch. That works because Watch changes only the Logger
-// of a raft.Config, and a member passes its logger to the core unchanged.
-func (c *cluster) watched(id uint64, logger *slog.Logger) *slog.Logger {
-	core := &raft.Config{ID: id, Logger: logger}
-	c.watch(core)
-	return core.Logger
-}
-
 func (c *cluster) start(cfg member.Config) *member.Member {
-	cfg.Logger = c.watched(cfg.ID, cfg.Logger) // the test may have replaced the logger
+	cfg.Watch = c.watch // the test may have replaced it
 	m := must.Do(member.Start(c.t.Context(), cfg))
 	c.changing.Lock()
 	c.members[cfg.ID] = m

@@ -16,6 +16,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/raft/raft"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/raftnode"
 	"github.com/raft/raft/replica/certs"
@@ -104,6 +105,8 @@ type Config struct {
 	Logger *slog.Logger
 	// LogDropped, if set, returns the number of dropped log lines, for the metrics.
 	LogDropped func() uint64
+	// Watch, if set, gets the raft.Config before the start. Tests use it for rafttest.Watch.
+	Watch func(*raft.Config)
 }
 
 // withDefaults checks c, and returns a copy with the default values filled in.

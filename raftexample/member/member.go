@@ -173,6 +173,7 @@ func (m *Member) open(ctx context.Context) (err error) {
 		RemovalGrace:    m.cfg.RemovalGrace,
 		Observer:        observer{m.monitor.timings, &m.activity},
 		Logger:          m.cfg.Logger,
+		Watch:           m.cfg.Watch,
 	}
 	if err := m.begin(ctx, &raftCfg); err != nil {
 		return err

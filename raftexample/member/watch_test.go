@@ -19,7 +19,7 @@ type findings struct {
 
 func (f *findings) Errorf(format string, args ...any) { fmt.Fprintf(&f.text, format, args...) }
 
-// If a member wrapped the core's logger, no cluster would be watched, and only this test would notice.
+// If a member did not call Config.Watch, no cluster would be watched, and only this test would notice.
 func TestClustersAreWatched(t *testing.T) {
 	found := &findings{TB: t}
 	c := prepare(t, member.Config{})

@@ -100,6 +100,8 @@ type Config struct {
 	// Logger gets role changes and snapshot transfers at level Info, problems at Warn or Error, and
 	// everything else at Debug. Default: none.
 	Logger *slog.Logger
+	// Watch, if set, gets the raft.Config before the start. Tests use it for rafttest.Watch.
+	Watch func(*raft.Config)
 }
 
 var errConfig = errors.New("raftnode: invalid config")

@@ -130,6 +130,9 @@ func (n *Node) startRaft() (consensus, error) {
 		Yield:   newCourtesy().letOthersRun,
 		Logger:  n.cfg.Logger,
 	}
+	if n.cfg.Watch != nil {
+		n.cfg.Watch(cfg)
+	}
 	if !n.cfg.Log.IsNew() || len(n.cfg.Bootstrap) == 0 {
 		return raft.RestartNode(cfg)
 	}

@@ -31,7 +31,7 @@ func TestEveryFieldOfAConfigIsRecorded(t *testing.T) {
 		case reflect.Bool:
 			f.SetBool(true)
 		default:
-			require.Contains(t, []string{"Storage", "Rand", "Yield", "CurrentTick", "Logger"}, v.Type().Field(i).Name)
+			require.Contains(t, []string{"Storage", "Rand", "Yield", "CurrentTick", "Logger", "Observer"}, v.Type().Field(i).Name)
 		}
 	}
 	r := newRecorder(io.Discard, true)

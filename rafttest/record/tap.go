@@ -2,7 +2,6 @@ package record
 
 import (
 	"errors"
-	"log/slog"
 	"slices"
 
 	"github.com/raft/raft"
@@ -18,16 +17,13 @@ type tap struct {
 
 // bypassForWatch lets rafttest.Watch read the Storage without the tap. A replay would not repeat those calls.
 func bypassForWatch(cfg *raft.Config) {
-	if cfg.Logger == nil {
+	storage, observe := cfg.Storage, cfg.Observer
+	if observe == nil {
 		return
 	}
-	if carrier, watched := cfg.Logger.Handler().(hooks.Carrier); watched {
-		storage, observe := cfg.Storage, carrier.Observe
-		carrier.Observe = func(s hooks.Start) hooks.Observer {
-			s.Storage = storage
-			return unheld{observe(s)}
-		}
-		cfg.Logger = slog.New(carrier)
+	cfg.Observer = func(s hooks.Start) hooks.Observer {
+		s.Storage = storage
+		return unheld{observe(s)}
 	}
 }
 

@@ -1,7 +1,6 @@
 package record
 
 import (
-	"log/slog"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,7 +16,7 @@ func (holdingObserver) HoldsFetches() bool { return true }
 // A replay has no observer, so TakeFetches must not depend on one.
 func TestRecordedFetchesAreNotHeldBack(t *testing.T) {
 	observe := func(hooks.Start) hooks.Observer { return holdingObserver{} }
-	cfg := &raft.Config{Logger: slog.New(hooks.Carrier{Handler: slog.DiscardHandler, Observe: observe})}
+	cfg := &raft.Config{Observer: observe}
 	bypassForWatch(cfg)
-	require.False(t, cfg.Logger.Handler().(hooks.Carrier).Observe(hooks.Start{}).HoldsFetches())
+	require.False(t, cfg.Observer(hooks.Start{}).HoldsFetches())
 }

@@ -1,28 +1,9 @@
 package hooks
 
-import (
-	"log/slog"
+import "github.com/raft/raft/raftpb"
 
-	"github.com/raft/raft/raftpb"
-)
-
-// A Carrier brings an Observer into the core, as the handler of Config.Logger. So Config needs no
-// field for tests, and a program may still copy it, or wrap its Storage and Rand.
-type Carrier struct {
-	slog.Handler
-	// Observe is called at each start of a member.
-	Observe func(Start) Observer
-}
-
-// KeepCarrier returns a logger that replaces an old one. If that had a Carrier, so has the result.
-func KeepCarrier(old, replacement *slog.Logger) *slog.Logger {
-	carrier, watched := old.Handler().(Carrier)
-	if !watched {
-		return replacement
-	}
-	carrier.Handler = replacement.Handler()
-	return slog.New(carrier)
-}
+// Observe is the type of raft.Config.Observer. A member calls it at each start.
+type Observe func(Start) Observer
 
 // Start is what a member has found at its start. The core has not checked these values yet.
 type Start struct {

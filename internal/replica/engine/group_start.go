@@ -41,6 +41,8 @@ type GroupConfig struct {
 	Preview func([]*raftpb.Entry)
 	// Logger adds the member's id to each line. CoreLogger does not, because package raft adds the id.
 	Logger, CoreLogger *slog.Logger
+	// Observer is raft.Config.Observer.
+	Observer hooks.Observe
 }
 
 // mostUncommitted is enough for the proposals of seven members, each with the largest commands.
@@ -105,7 +107,7 @@ func NewGroup(cfg GroupConfig) (*Group, error) {
 		ID: cfg.Self, Storage: &groupStorage{Group: g.log, group: g}, Applied: cmp.Or(from.Index, first-1), ElectionTick: ElectionTicks,
 		MaxProposalSize: wire.MaxCommand + wire.TagSize, MaxCommittedSizePerReady: mostApplying,
 		MaxInflightBytes: mostInFlight, FollowerCommit: true,
-		MaxUncommittedSize: mostUncommitted, Rand: cfg.Random, Logger: cfg.CoreLogger,
+		MaxUncommittedSize: mostUncommitted, Rand: cfg.Random, Logger: cfg.CoreLogger, Observer: cfg.Observer,
 	})
 	if err != nil {
 		return nil, err

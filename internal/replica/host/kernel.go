@@ -19,6 +19,9 @@ import (
 // Kernel is the part of a host that has no goroutine, clock or socket. It owns the directory and the workers, and
 // decides what follows from the output of their engines. Host drives it in a program, and package simhost in a simulation.
 type Kernel struct {
+	// Observer puts the groups that start afterwards under rafttest.Watch. Only tests set it.
+	Observer hooks.Observe
+
 	cfg    Config
 	many   bool
 	logger *slog.Logger

@@ -22,7 +22,6 @@
 package watch
 
 import (
-	"log/slog"
 	"sync"
 
 	"github.com/raft/raft"
@@ -117,34 +116,17 @@ func New(report func(rule.Finding)) *Cluster {
 	}
 }
 
-// Attach wraps cfg.Logger, so that each member made from cfg is watched. server is nil outside a simulation.
+// Attach sets cfg.Observer, so that each member made from cfg is watched. server is nil outside a simulation.
 func (c *Cluster) Attach(cfg *raft.Config, server Server) {
-	handler := slog.DiscardHandler
-	if cfg.Logger != nil {
-		handler = cfg.Logger.Handler()
-	}
-	if earlier, ok := handler.(hooks.Carrier); ok {
-		handler = earlier.Handler
-	}
 	if server == nil {
 		server = realServer{}
 	}
-	observe := func(s hooks.Start) hooks.Observer {
+	cfg.Observer = func(s hooks.Start) hooks.Observer {
 		if c.Record != nil {
 			return c.startRecorded(s, server)
 		}
 		return c.start(s, server)
 	}
-	cfg.Logger = slog.New(hooks.Carrier{Handler: handler, Observe: observe})
-}
-
-// IsAttached reports whether cfg still has the Logger that Attach has set.
-func IsAttached(cfg *raft.Config) bool {
-	if cfg.Logger == nil {
-		return false
-	}
-	_, ok := cfg.Logger.Handler().(hooks.Carrier)
-	return ok
 }
 
 // realServer is a server whose disk and crashes cannot be seen.
