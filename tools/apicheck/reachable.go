@@ -36,8 +36,10 @@ func (r reachable) add(t types.Type) {
 	case *types.Struct, *types.Interface:
 		r.addMembers(t)
 	case *types.Signature:
-		r.add(t.Params())
-		r.add(t.Results())
+		if !isHook(t) {
+			r.add(t.Params())
+			r.add(t.Results())
+		}
 	case *types.Tuple:
 		for v := range t.Variables() {
 			r.add(v.Type())
@@ -48,6 +50,19 @@ func (r reachable) add(t types.Type) {
 	case interface{ Elem() types.Type }:
 		r.add(t.Elem())
 	}
+}
+
+// isHook reports whether only the library can call a function, because it first takes a type of an internal package hooks.
+func isHook(f *types.Signature) bool {
+	if f.Params().Len() == 0 {
+		return false
+	}
+	first, ok := f.Params().At(0).Type().(*types.Named)
+	if !ok {
+		return false
+	}
+	p := first.Obj().Pkg()
+	return p != nil && p.Name() == "hooks" && isInternal(p.Path())
 }
 
 func (r reachable) addMembers(t types.Type) {

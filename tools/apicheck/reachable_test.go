@@ -28,3 +28,21 @@ func TestBreaksInInternalTypes(t *testing.T) {
 		})
 	}
 }
+
+func TestResultOfAHookMayChange(t *testing.T) {
+	with := func(name, fields string) api {
+		a, err := load(files{
+			"p/p.go":                     `package p; import q "example.com/m/internal/` + name + `"; func F(q.Key) (u q.U) { return }`,
+			"internal/" + name + "/q.go": "package " + name + "; type Key struct{}; type U struct{" + fields + "}",
+		}.write(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return a
+	}
+	for name, want := range map[string]int{"hooks": 0, "other": 1} {
+		if got := with(name, "A int").brokenBy(with(name, "")); len(got) != want {
+			t.Errorf("package %s: got %v, want %d changes", name, got, want)
+		}
+	}
+}
