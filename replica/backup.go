@@ -44,7 +44,7 @@ func (m *Member[M, C, R]) Restore(ctx context.Context, r io.Reader, scratch M) e
 	case own.Type() == other.Type() && sharesState(own, other):
 		return base.NoEffect(errors.New("the scratch argument is this member's live state machine: give Restore a new one"))
 	}
-	typed := m.typed.With(scratch)
+	typed := m.typed.With(scratch, findExtras)
 	return m.member.Restore(ctx, r, &typed)
 }
 

@@ -100,7 +100,7 @@ func TestCommandWithUnknownEnumValueStopsMember(t *testing.T) {
 
 // The twin: earlier releases have committed such commands.
 func TestStoredCommandMayHaveAnUnknownEnumValue(t *testing.T) {
-	machine, err := host.NewTyped[*kinds](&kinds{})
+	machine, err := host.NewTyped[*kinds](&kinds{}, findExtras)
 	require.NoError(t, err)
 	data, err := proto.Marshal(wrapperspb.Int32(99))
 	require.NoError(t, err)

@@ -112,6 +112,6 @@ func TestCommandWithUnexportedFieldsIsRefused(t *testing.T) {
 
 // checkCommands returns the error of Open for a machine with commands of this type.
 func checkCommands[C any]() error {
-	_, err := host.NewTyped[Machine[C, int], C, int](nil)
+	_, err := host.NewTyped[Machine[C, int], C, int](nil, findExtras)
 	return err
 }

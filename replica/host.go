@@ -85,7 +85,7 @@ func newHost(cfg Config, many bool) (*Host, error) {
 func Start[M Machine[C, R], C, R any](ctx context.Context, h *Host, group Group, machine M) (*Member[M, C, R], error) {
 	m := &Member[M, C, R]{host: h.host, opened: time.Now(), pending: pendingOf[R](h.host)}
 	var err error
-	if m.typed.Typed, err = host.NewTyped[M, C, R](machine); err != nil {
+	if m.typed.Typed, err = host.NewTyped[M, C, R](machine, findExtras); err != nil {
 		return nil, err
 	}
 	started := func(member *host.Member) { m.member, m.done, member.Owner = member, member.Done(), m }

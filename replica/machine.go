@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"io"
 
 	"github.com/raft/raft/internal/replica/host"
@@ -125,28 +124,7 @@ type Digester interface {
 // DigestWriter computes a hash of the bytes written to it.
 type DigestWriter interface{ io.Writer }
 
-func init() { host.FindExtras = findExtras }
-
-func findExtras(machine any) (extras *host.Extras) {
-	if p, ok := machine.(Positioned); ok {
-		extras = &host.Extras{At: func(index, term uint64) { p.At(Position{Index: index, Term: term}) }}
-	}
-	if p, ok := machine.(Pinner); ok {
-		extras = cmp.Or(extras, &host.Extras{})
-		extras.Pin = p.Pin
-	}
-	if d, ok := machine.(Digester); ok {
-		extras = cmp.Or(extras, &host.Extras{})
-		extras.Digest = func() (func(io.Writer) error, error) {
-			write, err := d.Digest()
-			if write == nil {
-				return nil, err
-			}
-			return func(w io.Writer) error { return write(w) }, err
-		}
-	}
-	return extras
-}
+func findExtras(machine any) *host.Extras { return host.ExtrasOf[Position, DigestWriter](machine) }
 
 // typed is the state machine of a member, and the encoding of its commands.
 type typed[M Machine[C, R], C, R any] struct{ host.Typed[M, C, R] }

@@ -45,7 +45,7 @@ type pending[R any] struct {
 // Open. ctx limits only the time until Open returns. The error matches [ErrConfig] if the Config or the state machine
 // cannot be used.
 func Open[M Machine[C, R], C, R any](ctx context.Context, cfg Config, machine M) (*Member[M, C, R], error) {
-	if _, err := host.NewTyped[M, C, R](machine); err != nil {
+	if _, err := host.NewTyped[M, C, R](machine, findExtras); err != nil {
 		(*host.Config)(&cfg).CloseListener()
 		return nil, err
 	}

@@ -8,7 +8,29 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/raftpb"
 )
+
+// hooked is a state machine that calls a function for each command.
+type hooked struct {
+	counter
+	apply func()
+}
+
+func (h *hooked) Apply([]byte) uint64 { h.apply(); return 0 }
+
+func runnerOf(apply func()) *Runner {
+	r := newRunner(counting(&hooked{apply: apply}), nil)
+	r.Connect(func(func(*engine.Engine)) {}, func(engine.Applied) {}, nil)
+	return r
+}
+
+func command(index uint64) engine.Task {
+	return engine.Task{Entries: []*raftpb.Entry{{Index: index, Data: make([]byte, wire.TagSize)}}}
+}
 
 // Each round adds runners together, of which every second one hangs until the round ends.
 func TestAppliersLetNoRunnerWait(t *testing.T) {
@@ -25,13 +47,13 @@ func TestAppliersLetNoRunnerWait(t *testing.T) {
 			var runners []*Runner
 			release := make(chan struct{})
 			for i := range n {
-				r := connected(typed(&hookedSum{apply: func() {
+				r := runnerOf(func() {
 					if begun.Add(1); i%2 == 0 {
 						<-release
 					}
-				}}), nil)
-				r.Submit(commands(1, 1))
-				runners = append(runners, r.Runner)
+				})
+				r.Submit(command(1))
+				runners = append(runners, r)
 			}
 			a.add(runners)
 			synctest.Wait()
@@ -51,19 +73,19 @@ func TestAppliersRunWorkThatArrivesWithTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		done := make(chan struct{})
 		a := appliers{done: done, wake: make(chan struct{}, 1), spawn: func(f func()) { go f() }}
-		machine := &sum{}
-		r := connected(typed(machine), nil)
-		r.Submit(commands(1, 1))
-		a.add([]*Runner{r.Runner})
+		applied := 0
+		r := runnerOf(func() { applied++ })
+		r.Submit(command(1))
+		a.add([]*Runner{r})
 		synctest.Wait()
 		require.Equal(t, 1, a.parked)
-		r.Submit(commands(2, 2))
+		r.Submit(command(2))
 		a.mu.Lock()
 		close(done)
-		a.waiting = append(a.waiting, r.Runner)
+		a.waiting = append(a.waiting, r)
 		a.summon()
 		a.mu.Unlock()
 		synctest.Wait()
-		require.EqualValues(t, 2, machine.n)
+		require.EqualValues(t, 2, applied)
 	})
 }

@@ -39,7 +39,7 @@ func (m *Member) use(ctx context.Context) (_ context.Context, release func(), _ 
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	released := make(chan struct{})
-	m.runner.background.Go(func() {
+	m.runner.Go(func() {
 		select {
 		case <-m.ended:
 			cancel(m.err)
@@ -118,15 +118,15 @@ var errBackupInterrupted = fmt.Errorf("%w, so this backup has failed: take anoth
 func (m *Member) copyForBackup(ctx context.Context, about *snapshot.Backup) (j *job, failed error) {
 	r := m.runner
 	err := m.seeIntact(ctx, forOperator, func() {
-		j, failed = r.gate.beginJob()
+		j, failed = r.BeginJob()
 		if failed != nil {
 			failed = errBackupInterrupted
 			return
 		}
-		about.Index = r.index.Load()
+		about.Index = r.Index()
 		about.Diverged = m.group.MayBeWrong(about.Index)
 		about.Taken = time.Now()
-		failed = j.copy(ctx, r.watched(r.machine.Snapshot))
+		failed = r.SnapshotFor(ctx, j)
 		if failed != nil {
 			j.end(failed)
 		}
@@ -152,7 +152,7 @@ func (m *Member) restoreWaitsFor(ctx context.Context, j *job) bool {
 		select {
 		case <-ctx.Done():
 			return false
-		case <-j.interrupt:
+		case <-j.Interruption():
 			return true
 		case <-ticker.C:
 		}

@@ -43,8 +43,8 @@ func (h *Host) tick() {
 			h.releaseMemory()
 		}
 		last = now
-		for _, w := range h.workers {
-			notify.Send(w.wake)
+		for _, l := range h.loops {
+			l.Wake()
 		}
 	}
 }
@@ -60,14 +60,14 @@ func (h *Host) nextTick(last uint64) uint64 {
 // catchUp is called before each step, and gives the engine the ticks that have passed.
 func (l *loop) catchUp(in *engine.Input) {
 	if now := l.host.now(); now != l.ticks {
-		l.engine.CatchUp(in, now-l.ticks, l.perform)
+		l.CatchUp(in, now-l.ticks)
 		l.ticks = now
 	}
 }
 
 // noteIdle is called after each step.
 func (l *loop) noteIdle() {
-	if idle := l.engine.Idle(); idle != l.idle.Load() {
+	if idle := l.Engine().Idle(); idle != l.idle.Load() {
 		l.idle.Store(idle)
 		if !idle {
 			notify.Send(l.host.needsTicks)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/raft/raft/internal/replica/comparison"
 	"github.com/raft/raft/internal/replica/disk"
-	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/sys/notify"
 )
 
@@ -60,21 +59,19 @@ type findingsWriter struct {
 	mu     notify.Mutex // held while the file changes
 }
 
-// storeFindings performs an effect StoreFindings.
-func (w *Worker) storeFindings(e engine.StoreFindings) {
-	r := RunnerOf(e.Group)
+// NoteFindings takes the newest findings, and returns a function that stores them. Only the worker may call it.
+func (r *Runner) NoteFindings(memory *comparison.Memory) (store func() error) {
 	if r.findings == nil {
 		r.findings = &findingsWriter{}
 	}
 	f := r.findings
-	f.newest.Store(&e.Memory)
-	w.kernel.driver.Store(e.Group, func() {
+	f.newest.Store(memory)
+	return func() error {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if memory := f.newest.Swap(nil); memory != nil {
-			if err := r.marks.setFindings(memory); err != nil {
-				w.Event(func(en *engine.Engine) { en.FindingsNotStored(e.Group, err) })
-			}
+			return r.marks.setFindings(memory)
 		}
-	})
+		return nil
+	}
 }

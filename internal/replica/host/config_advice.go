@@ -89,7 +89,7 @@ func (c *Config) explainListen(err error) error {
 
 // warnOfConfig logs what is doubtful about the Config of a host that listens on l.
 func (h *Host) warnOfConfig(l net.Listener) {
-	c := &h.cfg
+	c := h.cfg
 	if c.TLS != nil && c.TLS.GetCertificate != nil && c.TLS.GetClientCertificate == nil {
 		h.logger.Warn("Config.TLS sets GetCertificate, but outgoing connections to other members do not use it: " +
 			"set GetClientCertificate, too")

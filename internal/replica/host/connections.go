@@ -16,7 +16,7 @@ import (
 
 // connect prepares the host for connections in both directions.
 func (h *Host) connect(l net.Listener) {
-	cfg := &h.cfg
+	cfg := h.cfg
 	if cfg.Listener == nil && l.Addr().String() != cfg.Members[cfg.ID] {
 		h.listening = fmt.Sprintf("it listens on %v", l.Addr())
 	}

@@ -19,6 +19,9 @@ type marks struct {
 	group uint64
 }
 
+// Marks returns the marks of a group.
+func (i *Identity) Marks(group uint64) marks { return marks{me: i, group: group} }
+
 // The kinds of marks.
 const (
 	// markCorrupt: neither the machine's files nor the snapshots may be used. The file names the cause.
@@ -35,6 +38,7 @@ const (
 
 func (m marks) dir() string { return filepath.Dir(m.me.path) }
 
+// path returns the name of the file of a mark.
 func (m marks) path(kind string) string {
 	return filepath.Join(m.dir(), fmt.Sprintf("replica.%s-%d", kind, m.group))
 }
@@ -101,4 +105,10 @@ func (m marks) clear(kind string) error {
 		return fmt.Errorf("replica: %w", err)
 	}
 	return m.me.fs.SyncDir(m.dir())
+}
+
+// ClearAll removes the marks of all kinds.
+func (m marks) ClearAll() error {
+	return errors.Join(m.clear(markCorrupt), m.clear(markRepairing), m.clear(markFlawed), m.clear(markComparing),
+		m.clear(markFindings), m.clear(markResynced), m.clear(markUnsynced))
 }

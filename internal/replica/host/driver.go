@@ -15,14 +15,14 @@ func (d driver) Apply(worker int, tasks []engine.Task) { d.loops[worker].apply(t
 
 func (d driver) Store(g *engine.Group, store func()) {
 	if g != nil {
-		RunnerOf(g).background.Go(store)
+		RunnerOf(g).Go(store)
 	} else {
 		d.running.Go(store)
 	}
 }
 
 func (d driver) Tidy(g *engine.Group, removeSnapshots func() error) {
-	RunnerOf(g).background.Go(func() {
+	RunnerOf(g).Go(func() {
 		if err := removeSnapshots(); err != nil {
 			d.logger.Warn("removing old snapshots failed", "err", err)
 		}
@@ -70,7 +70,7 @@ func (h *Host) watchRoom() {
 		select {
 		case <-h.ctx.Done():
 			return
-		case <-h.maybeFull:
+		case <-h.MaybeFull():
 		}
 		for pauses := 0; ; pauses++ {
 			if full := h.CheckRoom(pauses); !full {
@@ -89,7 +89,7 @@ func (h *Host) watchAuditor() {
 		select {
 		case <-h.ctx.Done():
 			ended = true
-		case <-h.noted:
+		case <-h.Noted():
 		}
 		h.SaveNotes(ended)
 		_ = notify.Sleep(h.ctx, AuditorTicks*h.cfg.Tick)

@@ -28,7 +28,7 @@ type Token struct {
 
 // Seen returns the token of a member's state. Any goroutine may call it.
 func Seen(g *engine.Group) Token {
-	index := RunnerOf(g).index.Load() // first, because the id is known before any entry is applied
+	index := RunnerOf(g).Index() // first, because the id is known before any entry is applied
 	return Token{Cluster: g.Cluster(), Index: index}
 }
 

@@ -143,7 +143,7 @@ func (j *job) copy(ctx context.Context, snapshot func() (func(io.Writer) error, 
 	return err
 }
 
-// interrupted returns engine.ErrReplaced if a restore waits for the job.
+// interrupted returns base.ErrReplaced if a restore waits for the job.
 func (j *job) interrupted() error {
 	if notify.IsClosed(j.interrupt) {
 		return base.ErrReplaced
@@ -188,6 +188,19 @@ func (j *job) end(why error) {
 	j.gate.update(func(w *gateWork) { w.jobs-- })
 }
 
+// writerFunc turns a function into an io.Writer.
 type writerFunc func([]byte) (int, error)
 
+// Write calls f.
 func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
+
+// Interruption returns a channel that is closed when a restore waits for the job.
+func (j *job) Interruption() <-chan struct{} { return j.interrupt }
+
+// BeginJob begins a job that a restore interrupts. It fails if one is expected already.
+func (r *Runner) BeginJob() (*job, error) { return r.gate.beginJob() }
+
+// SnapshotFor gives a job the function of the machine's Snapshot. The caller must have the state lock.
+func (r *Runner) SnapshotFor(ctx context.Context, j *job) error {
+	return j.copy(ctx, r.watched(r.machine.Snapshot))
+}

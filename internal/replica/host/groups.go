@@ -82,13 +82,11 @@ func (h *Host) start(ctx context.Context, group Group, machine AnyMachine, start
 		ended:      ended,
 		done:       make(chan struct{}),
 	}
-	if d := m.runner.disk; d != nil {
-		d.slots = m.slots
-		d.plenty = 1 << 20
-		if h.many {
-			d.plenty = engine.MostApplyingOfMany / 2
-		}
+	enough := 1 << 20
+	if h.many {
+		enough = engine.MostApplyingOfMany / 2
 	}
+	m.runner.ShareCommits(m.slots, enough)
 	started(m)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -149,7 +147,7 @@ func (h *Host) checkRemoval(group uint64, force bool) error {
 	hasData := h.log.Has(group)
 	givenUp := why == base.ErrClosed || why == base.ErrRemoved // a failure of the state machine may wrap them
 	switch {
-	case !hasData && !started && !h.placement.IsRemoved(group): // an earlier removal may have failed halfway
+	case !hasData && !started && !h.IsRemoved(group): // an earlier removal may have failed halfway
 		return fmt.Errorf("%w: group %d has no data on this host", base.ErrConfig, group)
 	case !hasData || givenUp || force:
 		return nil
@@ -166,7 +164,7 @@ func (h *Host) checkRemoval(group uint64, force bool) error {
 
 // Resign makes all leaders of this host hand over, and waits for that at most an election timeout.
 func (h *Host) Resign() {
-	h.load.Close()
+	h.Load().Close()
 	ctx, cancel := context.WithTimeout(h.ctx, engine.ElectionTicks*h.cfg.Tick)
 	defer cancel()
 	var handing sync.WaitGroup

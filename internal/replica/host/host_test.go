@@ -2,8 +2,10 @@ package host
 
 import (
 	"context"
+	"encoding/binary"
 	"io"
 	"log/slog"
+	"math/rand/v2"
 	"net"
 	"strings"
 	"testing"
@@ -16,7 +18,9 @@ import (
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/snapshot"
+	"github.com/raft/raft/internal/replica/transport"
 	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -30,7 +34,7 @@ func openAlone(t *testing.T) *Host {
 
 // startAndCount starts a group, and applies a command. It returns the member and the command's result.
 func startAndCount(t *testing.T, h *Host, group uint64) (m *Member, count uint64) {
-	m, err := h.Start(t.Context(), Group{ID: group}, typed(&sum{}), func(*Member) {})
+	m, err := h.Start(t.Context(), Group{ID: group}, counting(&counter{}), func(*Member) {})
 	require.NoError(t, err)
 	c := &engine.Call{Data: make([]byte, wire.TagSize), Result: &count, Done: make(chan struct{}, 1)}
 	require.NoError(t, m.Do(t.Context(), c))
@@ -53,7 +57,7 @@ func TestSnapshotTransfersTakeTurns(t *testing.T) {
 		h.fetch(m.worker, engine.FetchSnapshot{Group: m.group, From: 2, Info: &base.SnapshotInfo{Index: 9, Term: 3}})
 	})
 	begun := func() bool {
-		files, err := m.runner.files.List(snapshot.PartialSuffix)
+		files, err := m.runner.Files().List(snapshot.PartialSuffix)
 		return assert.NoError(t, err) && len(files) > 0
 	}
 	require.Never(t, begun, 50*time.Millisecond, 5*time.Millisecond)
@@ -65,10 +69,10 @@ func TestGroupRestartWaitsForRefusedWrites(t *testing.T) {
 	h := openAlone(t)
 	m, _ := startAndCount(t, h, 1)
 	stop(m)
-	b, g, refused := &engine.Batch{}, h.log.Group(1), &h.worker(1).refused
+	b, g, refused := &engine.Batch{}, h.log.Group(1), m.worker.Refused()
 	require.NoError(t, b.SetNote(g, g.Note()))
 	refused.Take(b, base.ErrFull)
-	_, err := h.Start(t.Context(), Group{ID: 1}, typed(&sum{}), func(*Member) {})
+	_, err := h.Start(t.Context(), Group{ID: 1}, counting(&counter{}), func(*Member) {})
 	require.ErrorIs(t, err, base.ErrFull)
 	startAndCount(t, h, 2)
 
@@ -80,8 +84,8 @@ func TestGroupRestartWaitsForRefusedWrites(t *testing.T) {
 	require.NoError(t, h.Remove(1, false))
 }
 
-// bulky is a sum whose snapshot does not fit into the buffers of a connection.
-type bulky struct{ sum }
+// bulky is a counter whose snapshot does not fit into the buffers of a connection.
+type bulky struct{ counter }
 
 func (*bulky) Snapshot() (func(io.Writer) error, error) {
 	return func(w io.Writer) error {
@@ -107,9 +111,9 @@ func TestSnapshotTransferEndsWithMember(t *testing.T) {
 		h.transport.Reach(addresses, true)
 	}
 	group := Group{ID: 1, Members: map[uint64]string{1: addresses[1], 2: addresses[2]}}
-	m, err := hosts[1].Start(t.Context(), group, typed(&bulky{}), func(*Member) {})
+	m, err := hosts[1].Start(t.Context(), group, counting(&bulky{}), func(*Member) {})
 	require.NoError(t, err)
-	_, err = hosts[2].Start(t.Context(), group, typed(&sum{}), func(*Member) {})
+	_, err = hosts[2].Start(t.Context(), group, counting(&counter{}), func(*Member) {})
 	require.NoError(t, err)
 	var s engine.Status
 	require.Eventually(t, func() bool { s, _ = m.Status(); return s.Snapshot > 0 && s.Leader != 0 }, time.Minute, time.Millisecond)
@@ -128,10 +132,6 @@ func TestSnapshotTransferEndsWithMember(t *testing.T) {
 	stop(m)
 	received, _ := io.Copy(io.Discard, conn) // the connection may end with a reset
 	assert.Less(t, received, answer.Snapshot.Size)
-}
-
-func TestListeningPassesAddressesOfConfigDial(t *testing.T) {
-	require.Empty(t, Listening(t.Context(), map[uint64]string{1: "", 2: "first", 3: "/run/member.sock"}))
 }
 
 func TestLongAddressThatIsStoredStaysValid(t *testing.T) {
@@ -159,7 +159,54 @@ func TestLongAddressThatIsStoredStaysValid(t *testing.T) {
 	require.EqualValues(t, 2, count)
 	require.NoError(t, m.Add(t.Context(), 1, long, ChangeOptions{}), "as for a change of its role")
 	require.ErrorContains(t, m.Move(t.Context(), 1, long+"b"), "more than the limit")
-	_, err := h.Start(t.Context(), Group{ID: 2}, typed(&sum{}), func(*Member) {})
+	_, err := h.Start(t.Context(), Group{ID: 2}, counting(&counter{}), func(*Member) {})
 	require.ErrorContains(t, err, "more than the limit", "a new group")
 	require.NoError(t, m.Move(t.Context(), 1, "short"))
+}
+
+// hostOn returns a host whose workers do not run, and which has no connections.
+func hostOn(t *testing.T, files raftlog.FS, workers uint64) *Host {
+	cfg := Config{ID: 1, Dir: ".", Members: map[uint64]string{1: "a:1"}, Tick: clockTick, Logger: slog.New(slog.DiscardHandler)}
+	k, err := OpenKernel(cfg, KernelOptions{Many: true, DirID: "one", Log: raftlog.Options{FS: files}})
+	require.NoError(t, err)
+	h := newHost(k)
+	h.transport = transport.New(h.ctx, transport.Config{Greeter: k.Greeter()})
+	for _, w := range h.Attach(driver{h}, h.transport, h.writer, engine.Config{Workers: workers}) {
+		l := &loop{host: h, Worker: w}
+		l.idle.Store(true)
+		h.loops = append(h.loops, l)
+	}
+	t.Cleanup(func() {
+		h.cancel()
+		h.running.Wait()
+		h.writer.Close()
+		_ = h.log.Close() // a test may have broken the disk
+	})
+	return h
+}
+
+// openJoining returns a group that its engine has not got yet.
+func openJoining(t *testing.T, h *Host) (*Launch, *engine.Group) {
+	launch, err := h.Claim(Group{Join: true})
+	require.NoError(t, err)
+	defer launch.Release()
+	g, err := launch.Open(t.Context(), counting(&counter{}), LaunchOptions{Random: rand.New(rand.NewPCG(1, 2))})
+	require.NoError(t, err)
+	return launch, g
+}
+
+// counter is a state machine that counts its commands.
+type counter struct{ n uint64 }
+
+func (c *counter) Apply([]byte) uint64 { c.n++; return c.n }
+
+func (c *counter) Snapshot() (func(io.Writer) error, error) {
+	n := c.n
+	return func(w io.Writer) error { return binary.Write(w, binary.LittleEndian, n) }, nil
+}
+
+func (c *counter) Restore(r io.Reader) error { return binary.Read(r, binary.LittleEndian, &c.n) }
+
+func counting[M Machine[[]byte, uint64]](machine M) AnyMachine {
+	return &Typed[M, []byte, uint64]{Machine: machine}
 }

@@ -212,3 +212,22 @@ func (i *Identity) keepRoom(size int) {
 		_ = f.Close()
 	}
 }
+
+// FS returns the file system of the directory.
+func (i *Identity) FS() raftlog.FS { return i.fs }
+
+// Dir returns the path of the directory.
+func (i *Identity) Dir() string { return filepath.Dir(i.path) }
+
+// Path returns the path of the identity file.
+func (i *Identity) Path() string { return i.path }
+
+// Reread returns what the file holds now.
+func (i *Identity) Reread() (*Identity, error) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return readIdentity(i.fs, i.Dir())
+}
+
+// Rewrite writes the file again.
+func (i *Identity) Rewrite() error { return i.update(func(*IdentityRecord) {}) }

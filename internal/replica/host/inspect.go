@@ -3,7 +3,6 @@ package host
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/engine"
@@ -40,7 +39,7 @@ func storedStatus(me *Identity, log *raftlog.Group) (engine.Status, error) {
 		s.Warnings = []string{err.Error()} // the log may still be the best one for Recover
 	}
 	for _, mark := range []struct{ kind, warning string }{{markCorrupt, string(phrase.Damaged)}, {markFlawed, string(phrase.Flawed) + " is damaged"}} {
-		cause, err := marks{me: me, group: log.ID()}.read(mark.kind)
+		cause, err := me.Marks(log.ID()).read(mark.kind)
 		if err != nil {
 			return s, err
 		}
@@ -73,13 +72,13 @@ func storedStatus(me *Identity, log *raftlog.Group) (engine.Status, error) {
 	if record != nil {
 		s.Cluster = record.Cluster.String()
 	}
-	files := snapshot.DirAt(me.fs, snapshot.Path(filepath.Dir(me.path), log.ID()), log.ID())
+	files := snapshot.DirAt(me.FS(), snapshot.Path(me.Dir(), log.ID()), log.ID())
 	members, snapshot, err := lastMembership(files, log)
 	if err == nil {
 		s.Members = engine.StatusOf(members)
 		s.Snapshot = snapshot
 		s.Committed = max(s.Committed, snapshot)
-		err = showFindings(&s, marks{me: me, group: log.ID()})
+		err = showFindings(&s, me.Marks(log.ID()))
 	}
 	return s, err
 }

@@ -201,11 +201,42 @@ func (k *Kernel) ID() uint64 { return k.cfg.ID }
 // Log returns the log of all groups.
 func (k *Kernel) Log() *raftlog.Log { return k.log }
 
+// Config returns the settings, with the ID and the Members that the directory has given. They must not be changed.
+func (k *Kernel) Config() *Config { return &k.cfg }
+
+// Logger returns the logger of the host.
+func (k *Kernel) Logger() *slog.Logger { return k.logger }
+
+// Identity returns the identity of the directory.
+func (k *Kernel) Identity() *Identity { return k.identity }
+
+// IsMany returns KernelOptions.Many.
+func (k *Kernel) IsMany() bool { return k.many }
+
+// IsRemoved reports whether a group was removed from this host, and has not returned.
+func (k *Kernel) IsRemoved(group uint64) bool { return k.placement.IsRemoved(group) }
+
+// IsFrugal reports whether a state machine is a replica.Pinner, for which the log should take little disk space.
+func (k *Kernel) IsFrugal() bool { return k.frugal.Load() }
+
+// Load returns what the engines know about the whole host.
+func (k *Kernel) Load() *engine.Load { return &k.load }
+
+// Greeter returns what judges the greetings of other hosts.
+func (k *Kernel) Greeter() *wire.Greeter { return k.greeter }
+
+// MaybeFull receives a signal when CheckRoom has work.
+func (k *Kernel) MaybeFull() <-chan struct{} { return k.maybeFull }
+
+// Noted receives a signal when SaveNotes has work.
+func (k *Kernel) Noted() <-chan struct{} { return k.noted }
+
 func (k *Kernel) worker(group uint64) *Worker { return k.workers[workerOf(group, len(k.workers))] }
 
 // workerOf returns the index of the worker that runs a group.
 func workerOf(group uint64, workers int) int { return int(group % uint64(workers)) }
 
+// event posts a function to all workers.
 func (k *Kernel) event(f func(*engine.Engine)) {
 	for _, w := range k.workers {
 		w.Event(f)

@@ -54,7 +54,7 @@ func (k *Kernel) dropParts() {
 	k.driver.StopFetches()
 	groups, err := k.placement.withSnapshots()
 	for _, id := range groups {
-		err = errors.Join(err, snapshot.DirAt(k.identity.fs, snapshot.Path(k.cfg.Dir, id), id).RemoveParts())
+		err = errors.Join(err, snapshot.DirAt(k.identity.FS(), snapshot.Path(k.cfg.Dir, id), id).RemoveParts())
 	}
 	if err != nil {
 		k.logger.Debug("failed to delete partially received snapshots", "err", err) // a transfer that has one open deletes it when it stops

@@ -50,3 +50,6 @@ func (l *Limit) Leave() {
 		l.granted <- struct{}{}
 	}
 }
+
+// Wanted returns the number of callers that have a place, or wait for one.
+func (l *Limit) Wanted() int { return int(l.wanted.Load()) }

@@ -66,3 +66,8 @@ func (l *Losses) forgive(group uint64, alone bool) {
 		l.Recovered = append(slices.Clone(l.Recovered), group)
 	}
 }
+
+// Forgive lets a recovered group run again. alone says that no other group uses the directory.
+func (i *Identity) Forgive(group uint64, alone bool) error {
+	return i.update(func(r *IdentityRecord) { r.forgive(group, alone) })
+}

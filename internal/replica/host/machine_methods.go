@@ -26,8 +26,8 @@ func has[I any](machine any) bool {
 	return ok
 }
 
-func optionalMethods[C any](machine any) []optional {
-	extras := cmp.Or(FindExtras(machine), &Extras{})
+func optionalMethods[C any](machine any, find FindExtras) []optional {
+	extras := cmp.Or(find(machine), &Extras{})
 	return []optional{{
 		name: "Applied", signature: "() (uint64, error)", of: "Persistent", needsDisk: true,
 		find: func(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("Applied") },
@@ -64,24 +64,24 @@ func optionalMethods[C any](machine any) []optional {
 }
 
 // CheckMethods returns an error that matches ErrConfig if a machine has an optional interface only in part.
-func CheckMethods[C any](machine any) error {
+func CheckMethods[C any](machine any, find FindExtras) error {
 	if machine == nil {
 		return nil
 	}
-	if mistake := findMistake(reflect.TypeOf(machine), optionalMethods[C](machine), has[Persistent](machine)); mistake != "" {
+	if mistake := findMistake(reflect.TypeOf(machine), optionalMethods[C](machine, find), has[Persistent](machine)); mistake != "" {
 		return fmt.Errorf("%w: the state machine %T %s. If the method has another purpose, rename it", base.ErrConfig, machine, mistake)
 	}
-	return checkWrapped(machine)
+	return checkWrapped(machine, find)
 }
 
 // checkWrapped refuses a raftfsm.Machine that hides a whole optional interface of its FSM. Single methods prove nothing
 // there, because the FSM was written for another library.
-func checkWrapped(machine any) error {
+func checkWrapped(machine any, find FindExtras) error {
 	var fsm any
 	if wrapper, ok := machine.(interface{ WrappedFSM() any }); ok {
 		_ = call("WrappedFSM", func() error { fsm = wrapper.WrappedFSM(); return nil }) // rafttest passes a nil machine first
 	}
-	digests := func(m any) bool { return cmp.Or(FindExtras(m), &Extras{}).Digest != nil }
+	digests := func(m any) bool { return cmp.Or(find(m), &Extras{}).Digest != nil }
 	var hidden string
 	switch {
 	case has[Persistent](fsm) && !has[Persistent](machine):

@@ -253,14 +253,14 @@ func (m *Member) knowsDeparture() bool {
 // unheard returns the end of an error message if no connection to a new member has failed, but this
 // host has never had an answer from that member.
 func (m *Member) unheard(id uint64) string {
-	cfg := &m.host.cfg
+	cfg := m.host.cfg
 	v, _ := m.now()
 	logged, configured := v.Members.Addresses[cfg.ID], cfg.Members[cfg.ID]
 	moved := logged != configured && cfg.isDialable(configured)
 	if moved && !m.host.many {
 		return ", maybe because " + belonging.MovedAdvice(logged, configured)
 	}
-	if m.host.identity.DirOf(id) != "" {
+	if m.host.Identity().DirOf(id) != "" {
 		return ""
 	}
 	return fmt.Sprintf(", because it does not answer (check that the process there has the id %d, runs this group, and has a certificate that the members accept)", id)

@@ -55,9 +55,7 @@ const slowEnd = 5 * time.Second
 // finish waits until all work of an ended group is done, and all reads of its state machine have
 // returned.
 func (m *Member) finish() {
-	if fetch := m.runner.fetch; fetch != nil {
-		fetch.cancel()
-	}
+	m.runner.StopFetch()
 	slow := time.AfterFunc(slowEnd, func() {
 		m.group.Logger().Warn("this member has stopped, but its state machine is still in use: if this persists, kill the process",
 			"machine", cmp.Or(m.runner.activity(), "is in Sync, is writing a snapshot, or is being read"))
@@ -201,7 +199,7 @@ func (m *Member) Read(ctx context.Context, c *engine.Call, f func()) error {
 			err = m.See(ctx, f)
 		}
 	case locked:
-		m.runner.gate.rUnlock()
+		m.runner.RUnlock()
 	case err == nil:
 		err = m.See(ctx, f)
 	}
@@ -211,6 +209,7 @@ func (m *Member) Read(ctx context.Context, c *engine.Call, f func()) error {
 // viewer says who sees a state. An operator may see one from which the program gets no answers.
 type viewer bool
 
+// The viewers.
 const forProgram, forOperator viewer = true, false
 
 // seeIntact is like See, but does not wait for a repair.
@@ -221,7 +220,13 @@ func (m *Member) seeIntact(ctx context.Context, who viewer, f func()) error {
 	return m.runner.seeLocked(ctx, who, f)
 }
 
-// seeLocked releases the read lock, which the caller has.
+// RLockBefore takes the state lock for reading. It returns false if ctx ends, or the next pulse comes, before that.
+func (r *Runner) RLockBefore(ctx context.Context, p *pulse) bool { return r.gate.rLockBefore(ctx, p) }
+
+// RUnlock undoes RLockBefore.
+func (r *Runner) RUnlock() { r.gate.rUnlock() }
+
+// seeLocked calls f, unless the state gives the viewer no answers. It releases the read lock, which the caller has.
 func (r *Runner) seeLocked(ctx context.Context, who viewer, f func()) error {
 	defer r.gate.rUnlock()
 	if err := r.Corruption(); err != nil {
@@ -230,7 +235,7 @@ func (r *Runner) seeLocked(ctx context.Context, who viewer, f func()) error {
 	if r.readErr != nil {
 		return r.readErr
 	}
-	if err := r.group.Refusal(ctx, r.index.Load()); err != nil && who == forProgram {
+	if err := r.group.Refusal(ctx, r.Index()); err != nil && who == forProgram {
 		return err
 	}
 	f()
@@ -239,7 +244,7 @@ func (r *Runner) seeLocked(ctx context.Context, who viewer, f func()) error {
 
 // Refusal implements replica.Member.Refusal.
 func (m *Member) Refusal(ctx context.Context) error {
-	return m.group.Refusal(ctx, m.runner.index.Load())
+	return m.group.Refusal(ctx, m.runner.Index())
 }
 
 // Wait implements replica.Member.Wait. `read` makes a linearizable read with the given function.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -53,8 +52,8 @@ func (h *Host) members() []*Member {
 
 // checkSnapshot tells the engine if the file of the newest snapshot is missing.
 func (m *Member) checkSnapshot() (missing bool) {
-	info := m.runner.newest.Load()
-	missing = info != nil && !notify.IsClosed(m.ended) && m.runner.files.Lacks(info)
+	info := m.runner.Newest()
+	missing = info != nil && !notify.IsClosed(m.ended) && m.runner.Files().Lacks(info)
 	if missing {
 		m.worker.Event(func(e *engine.Engine) { e.SnapshotMissing(m.group, info) })
 	}
@@ -72,12 +71,10 @@ func (r *Runner) keeps(snapshots []*base.SnapshotInfo) {
 // another directory, the host behaves as if its log were missing.
 func (k *Kernel) checkIdentity() {
 	own := k.identity
-	own.mu.Lock()
-	stored, err := readIdentity(own.fs, filepath.Dir(own.path))
-	own.mu.Unlock()
+	stored, err := own.Reread()
 	switch {
 	case err == nil && stored.Get().DirID != own.Get().DirID:
-		err = fmt.Errorf("replica: %s belongs to another directory, and must be moved away", own.path)
+		err = fmt.Errorf("replica: %s belongs to another directory, and must be moved away", own.Path())
 	case err == nil:
 	case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, raft.ErrDataLoss):
 		return // nothing is known
@@ -86,7 +83,7 @@ func (k *Kernel) checkIdentity() {
 	default:
 		k.logger.Error("the identity file was deleted or is corrupt, and is being written again: "+
 			"find out what changes this member's files", "err", err)
-		err = own.update(func(*IdentityRecord) {})
+		err = own.Rewrite()
 	}
 	if err == nil {
 		k.identityMissing.Store(nil)
@@ -108,3 +105,6 @@ func (k *Kernel) whyFull() error {
 	}
 	return why
 }
+
+// Newest returns the snapshot that a restart would need, or nil.
+func (r *Runner) Newest() *base.SnapshotInfo { return r.newest.Load() }

@@ -39,7 +39,7 @@ func Recover(dir string, force bool) (r *Recovery, err error) {
 
 // recoverSingle recovers the member of replica.Open. Unlike other hosts of a group, its peers have no reason to run.
 func recoverSingle(me *Identity, log *raftlog.Log, before uint64, force bool) (*Recovery, error) {
-	if err := refuseCorrupt(marks{me: me}); err != nil {
+	if err := refuseCorrupt(me.Marks(0)); err != nil {
 		return nil, err // a damaged member may be unable to tell its peers
 	}
 	if !force {
@@ -109,10 +109,10 @@ func withLog(dir string, f func(*Identity, *raftlog.Log) error) error {
 // removed members. Unless `before` is 0, it drops the commands from that index on.
 func recoverGroup(me *Identity, log *raftlog.Log, number, before uint64, alone bool) (*Recovery, error) {
 	id, group := me.Get().ID, log.Group(number)
-	if err := refuseCorrupt(marks{me: me, group: number}); err != nil {
+	if err := refuseCorrupt(me.Marks(number)); err != nil {
 		return nil, err
 	}
-	files, err := snapshot.OpenDir(me.fs, snapshot.Path(filepath.Dir(me.path), number), number)
+	files, err := snapshot.OpenDir(me.FS(), snapshot.Path(me.Dir(), number), number)
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +130,7 @@ func recoverGroup(me *Identity, log *raftlog.Log, number, before uint64, alone b
 	}
 	if hs == nil || members.Addresses[id] == "" {
 		return nil, fmt.Errorf("replica: %s: member %d has never been added to the cluster, or was removed: "+
-			"choose another member's data directory", filepath.Dir(me.path), id)
+			"choose another member's data directory", me.Dir(), id)
 	}
 	result := &Recovery{ID: id, Kept: last, Committed: hs.Commit}
 	changes, err := engine.ExpelOthers(id, members)
@@ -171,7 +171,7 @@ func recoverGroup(me *Identity, log *raftlog.Log, number, before uint64, alone b
 		return nil, err
 	}
 	if me.Get().of(number) != nil { // last, so that a crash cannot let it vote in its former cluster
-		err = me.update(func(r *IdentityRecord) { r.forgive(number, alone) })
+		err = me.Forgive(number, alone)
 	}
 	return result, err
 }
@@ -262,3 +262,7 @@ func eachEntry(log *raftlog.Group, first, last uint64, f func(*raftpb.Entry) err
 	}
 	return nil
 }
+
+// logFileSize is smaller than the usual number of bytes between two snapshots. So a compaction
+// usually frees whole files, which the log can reuse instead of creating new ones.
+const logFileSize = 4 << 20

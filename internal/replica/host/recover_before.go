@@ -63,17 +63,11 @@ func RecoverGroupBefore(dir string, group, index uint64) error {
 	return err
 }
 
-// RecoverBefore is RecoverGroupBefore for a simulated host that has not started the group.
-func (k *Kernel) RecoverBefore(group, index uint64) error {
-	_, err := recoverGroup(k.identity, k.log, group, index, !k.many)
-	return err
-}
-
 // PreviewDrop returns the first command that RecoverGroupBefore would drop, and their number.
 func PreviewDrop(dir string, group, index uint64) (first []byte, count int, err error) {
 	err = withLog(dir, func(me *Identity, log *raftlog.Log) (err error) {
 		c := cut{me: me, log: log.Group(group), first: index}
-		if c.files, err = snapshot.OpenDir(me.fs, snapshot.Path(dir, group), group); err != nil {
+		if c.files, err = snapshot.OpenDir(me.FS(), snapshot.Path(dir, group), group); err != nil {
 			return err
 		}
 		if _, c.snapshot, err = lastMembership(c.files, c.log); err != nil {
@@ -118,7 +112,7 @@ func (c cut) check() error {
 	const remedy = "choose the data directory of a member that failed to apply the command at this index, or restore a backup"
 	var applied uint64
 	name := filepath.Join(c.files.Path(), appliedFile)
-	if err := readNumbers(c.me.fs, name, &applied); err != nil {
+	if err := readNumbers(c.me.FS(), name, &applied); err != nil {
 		return err
 	}
 	switch {
@@ -159,7 +153,7 @@ func (c cut) prepare() (entries []*raftpb.Entry, err error) {
 		return nil
 	})
 	if err == nil && commands > 0 { // a repetition must not empty the file
-		err = writeFile(c.me.fs, DroppedPath(filepath.Dir(c.me.path), c.log.ID(), c.first), c.writeCommands)
+		err = writeFile(c.me.FS(), DroppedPath(c.me.Dir(), c.log.ID(), c.first), c.writeCommands)
 	}
 	if err == nil {
 		err = c.files.Make()
@@ -167,7 +161,7 @@ func (c cut) prepare() (entries []*raftpb.Entry, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return entries, writeFile(c.me.fs, filepath.Join(c.files.Path(), droppedFile), func(w io.Writer) error {
+	return entries, writeFile(c.me.FS(), filepath.Join(c.files.Path(), droppedFile), func(w io.Writer) error {
 		_, err := fmt.Fprintln(w, c.first, c.term)
 		return err
 	})
@@ -260,4 +254,10 @@ func writeFile(files raftlog.FS, name string, write func(io.Writer) error) error
 		return fmt.Errorf("replica: writing %s: %w", name, err)
 	}
 	return nil
+}
+
+// RecoverOpenGroupBefore is RecoverGroupBefore for a simulated host that has opened its log, but not started the group.
+func RecoverOpenGroupBefore(me *Identity, log *raftlog.Log, group, index uint64, alone bool) error {
+	_, err := recoverGroup(me, log, group, index, alone)
+	return err
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"path/filepath"
 	"slices"
 	"sync"
 
@@ -39,10 +38,10 @@ func Listening(ctx context.Context, addresses map[uint64]string) []uint64 {
 
 // refuseBesideMembers returns an error if another member in the log of a single member may be running.
 func refuseBesideMembers(me *Identity, log *raftlog.Log) error {
-	if me.fs != raftlog.OS() {
+	if me.FS() != raftlog.OS() {
 		return nil // the addresses belong to a simulated network, too
 	}
-	files, err := snapshot.OpenDir(me.fs, snapshot.Path(filepath.Dir(me.path), 0), 0)
+	files, err := snapshot.OpenDir(me.FS(), snapshot.Path(me.Dir(), 0), 0)
 	if err != nil {
 		return err
 	}

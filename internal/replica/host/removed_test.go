@@ -1,6 +1,7 @@
 package host
 
 import (
+	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"testing"
@@ -107,4 +108,13 @@ func TestDamagedListOfRemovedGroups(t *testing.T) {
 	require.NoError(t, write(&b))
 	require.NoError(t, p.Remove(4, &refusedBatches{}, write))
 	require.False(t, p.log.Has(4))
+}
+
+func TestMalformedListOfRemovedGroupsIsRefused(t *testing.T) {
+	log, err := raftlog.Open("log", raftlog.Options{FS: memfs.New(), Synchronous: true})
+	require.NoError(t, err)
+	var b raftlog.Batch
+	require.NoError(t, errors.Join(b.SetNote(log.Group(lastPageID), []byte("[[1]]")), log.Write(&b)))
+	_, err = readRemoved(log)
+	require.ErrorContains(t, err, "has a malformed row")
 }

@@ -63,7 +63,7 @@ func (m *Member) newSpool() (_ *snapshot.Spool, remove func(), _ error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	spool, err := m.runner.files.NewSpool()
+	spool, err := m.runner.Files().NewSpool()
 	if err != nil {
 		release()
 		return nil, nil, err

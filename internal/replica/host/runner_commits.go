@@ -14,9 +14,9 @@ import (
 type diskMachine struct {
 	Persistent
 	// slots counts the calls of the member. It is nil in a simulation.
-	slots *Limit
-	// plenty is the size of entries from which a commit waits for no more. The engine limits what it hands out.
-	plenty int
+	slots CallCounter
+	// enough is the size of entries from which a commit waits for no more. The engine limits what it hands out.
+	enough int
 	// arrived gets a signal for each task.
 	arrived chan struct{}
 	// committed is the index of the last commit that has succeeded.
@@ -52,14 +52,14 @@ func (r *Runner) gather() {
 		return
 	}
 	runtime.Gosched() // the callers that have just got an answer call again
-	all := int(d.slots.wanted.Load())
+	all := d.slots.Wanted()
 	here, bytes := r.waiting()
 	if missing := all - here; here == 0 || 2*missing < here {
 		return
 	}
 	timeout := time.NewTimer(min(d.took/2, mostGathering))
 	defer timeout.Stop()
-	for ; here < all && bytes < d.plenty; here, bytes = r.waiting() {
+	for ; here < all && bytes < d.enough; here, bytes = r.waiting() {
 		select {
 		case <-d.arrived:
 		case <-timeout.C:
@@ -110,4 +110,17 @@ func canShareCommit(t, next *engine.Task) bool {
 // padded returns Task.Calls with one element for each entry.
 func padded(calls []*engine.Call, entries int) []*engine.Call {
 	return append(calls, make([]*engine.Call, entries-len(calls))...)
+}
+
+// CallCounter knows how many calls of a member are under way.
+type CallCounter interface {
+	// Wanted returns the number of calls that run, or wait for their turn.
+	Wanted() int
+}
+
+// ShareCommits lets a commit on disk wait briefly for further calls, until it has enough bytes of entries.
+func (r *Runner) ShareCommits(calls CallCounter, enough int) {
+	if r.disk != nil {
+		r.disk.slots, r.disk.enough = calls, enough
+	}
 }

@@ -38,6 +38,14 @@ func (r *Runner) Corruption() error {
 	return nil
 }
 
+// Repaired returns a channel that is closed when the present corruption ends, or nil if there is none.
+func (r *Runner) Repaired() <-chan struct{} {
+	if d := r.corruption.Load(); d != nil {
+		return d.over
+	}
+	return nil
+}
+
 // corruptionFor is like Damage, but ignores the damage that a task repairs.
 func (r *Runner) corruptionFor(t *engine.Task) error {
 	if d := r.corruption.Load(); d != nil && d.Corruption != t.Repairs {
@@ -220,9 +228,9 @@ func (r *Runner) discard(t *engine.Task) error {
 // machine is being changed or repaired. No command is applied while f runs.
 func (m *Member) See(ctx context.Context, f func()) error {
 	for {
-		if d := m.runner.corruption.Load(); d != nil {
+		if repaired := m.runner.Repaired(); repaired != nil {
 			select {
-			case <-d.over:
+			case <-repaired:
 			case <-m.ended:
 				return m.err
 			case <-ctx.Done():

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/engine"
@@ -42,14 +43,19 @@ func (r *Runner) endFlaw() {
 	}
 }
 
-// ReportFlaw implements replica.Member.ReportFlaw. It ignores errors of the mark, because the machine finds its flaws again.
+// ReportFlaw implements replica.Member.ReportFlaw.
 func (m *Member) ReportFlaw(cause error) {
-	r := m.runner
+	m.runner.ReportFlaw(m.host.ctx, engine.ElectionTicks*m.host.cfg.Tick, cause)
+}
+
+// ReportFlaw waits for the repair to begin, until ctx ends or the flaw has lasted for the patience. It ignores errors
+// of the mark, because the machine finds its flaws again.
+func (r *Runner) ReportFlaw(ctx context.Context, patience time.Duration, cause error) {
 	if r.stopped() != nil || r.Corruption() != nil {
 		return
 	}
 	cause = private.Wrap(cause)
-	f, isNew := m.noteFlaw(cause)
+	f, isNew := r.noteFlaw(ctx, patience, cause)
 	if isNew {
 		_ = r.marks.write(markFlawed, cause)
 	} else if cause == nil {
@@ -61,8 +67,7 @@ func (m *Member) ReportFlaw(cause error) {
 	}
 }
 
-func (m *Member) noteFlaw(cause error) (_ *flaw, isNew bool) {
-	r := m.runner
+func (r *Runner) noteFlaw(ctx context.Context, patience time.Duration, cause error) (_ *flaw, isNew bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if cause == nil {
@@ -70,7 +75,7 @@ func (m *Member) noteFlaw(cause error) (_ *flaw, isNew bool) {
 	}
 	isNew = r.flaw == nil && errors.Is(cause, raft.ErrDataLoss)
 	if isNew {
-		waiting, end := context.WithTimeout(m.host.ctx, engine.ElectionTicks*m.host.cfg.Tick)
+		waiting, end := context.WithTimeout(ctx, patience)
 		r.flaw = &flaw{waiting: waiting, end: end}
 	}
 	return r.flaw, isNew

@@ -187,7 +187,8 @@ func TestMachineDoesNotChangeDuringRead(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			machine := &sum{n: 7}
 			r := connected(typed(machine), files)
-			require.NoError(t, (&Member{runner: r.Runner}).See(t.Context(), func() {
+			require.True(t, r.RLockBefore(t.Context(), nil))
+			require.NoError(t, r.seeLocked(t.Context(), forOperator, func() {
 				go r.perform(task)
 				synctest.Wait()
 				assert.EqualValues(t, 7, machine.n, name)

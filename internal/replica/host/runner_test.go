@@ -64,7 +64,7 @@ func saveAt(t *testing.T, files *snapshot.Dir, index uint64, stateless bool) *ba
 }
 
 func withMarks(r *Runner) *Runner {
-	r.marks = marks{me: newIdentity(memfs.New(), ".", &IdentityRecord{})}
+	r.marks = newIdentity(memfs.New(), ".", &IdentityRecord{}).Marks(0)
 	return r
 }
 

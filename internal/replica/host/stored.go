@@ -30,7 +30,7 @@ func (s *Stored) Reached() uint64 { return s.reached }
 
 // Diverged implements replica.Stored.Diverged.
 func (s *Stored) Diverged() (bool, error) {
-	memory, err := marks{me: s.me}.findings()
+	memory, err := s.me.Marks(0).findings()
 	return memory != nil && memory.Findings[s.me.Get().ID].Mark == comparison.Diverged, err
 }
 

@@ -33,11 +33,11 @@ func (s *Stored) Replay(r Replay) error {
 	if needless := lost && r.Applied+1 >= s.first; err != nil && !needless {
 		return err
 	}
-	repairing, err := marks{me: s.me}.read(markRepairing)
+	repairing, err := s.me.Marks(0).read(markRepairing)
 	if err != nil {
 		return err
 	}
-	distrusted := repairing != nil || marks{me: s.me}.has(markUnsynced)
+	distrusted := repairing != nil || s.me.Marks(0).has(markUnsynced)
 	r.Committed = max(r.Committed, r.Applied)
 	for _, info := range slices.Backward(usable) {
 		r.Committed = max(r.Committed, info.Index)

@@ -24,9 +24,6 @@ func TestMalformedDirectoryIsRefused(t *testing.T) {
 		"no directory id":         {`{"ID":1}`, 0, func(dir string) error { _, err := Inspect(dir); return err }},
 		"a multi-group Host":      {`{"ID":1,"Life":"one"}`, 7, read},
 		"has never received data": {`{"ID":1,"Life":"one"}`, 0, read},
-		"has a malformed row": {`{"ID":1,"Life":"one"}`, lastPageID, func(dir string) error {
-			return withLog(dir, func(_ *Identity, log *raftlog.Log) error { _, err := readRemoved(log); return err })
-		}},
 	} {
 		dir := t.TempDir()
 		log, err := raftlog.Open(filepath.Join(dir, "log"), raftlog.Options{FileSize: 64 << 10, Synchronous: true})
@@ -60,4 +57,8 @@ func TestReplayStopsAtDoubtfulEntries(t *testing.T) {
 	s.corruption.Replaced = 4
 	require.ErrorIs(t, s.checkComplete(3, 5), lost)
 	require.NoError(t, s.checkComplete(4, 5))
+}
+
+func TestListeningPassesAddressesOfConfigDial(t *testing.T) {
+	require.Empty(t, Listening(t.Context(), map[uint64]string{1: "", 2: "first", 3: "/run/member.sock"}))
 }

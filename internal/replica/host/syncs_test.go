@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/replica/base"
-	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
@@ -55,15 +54,10 @@ func newSyncedHost(t *testing.T, files *memfs.FS) *syncedHost {
 	r.event = func(func(*engine.Engine)) {}
 	r.report = func(engine.Applied) {}
 	r.simulated = &SimulatedJobs{Spawn: func(f func()) { f() }, Clock: func() time.Duration { return 0 }}
-	r.marks.me = &Identity{fs: files, path: identityPath(".")}
-	r.marks.me.record.Store(&IdentityRecord{ID: 1, DirID: "one", LogID: log.ID()})
-	require.NoError(t, r.marks.me.Note(nil))
+	me := newIdentity(files, ".", &IdentityRecord{ID: 1, DirID: "one", LogID: log.ID()})
+	require.NoError(t, me.Rewrite())
+	r.marks = me.Marks(0)
 	return &syncedHost{Runner: r, t: t, fs: files, log: log, info: saveAt(t, r.files, 1, false)}
-}
-
-func writeOne(w io.Writer) error {
-	_, err := io.WriteString(w, "1")
-	return err
 }
 
 // failedUnless stands for the error of an operation that shows its failure only by its effect.
@@ -88,34 +82,6 @@ func TestSyncs(t *testing.T) {
 		do    func(*syncedHost) error
 		steps string
 	}{
-		"a changed identity": {
-			do:    func(h *syncedHost) error { return h.marks.me.Note(map[uint64]string{2: "two"}) },
-			steps: "write identity.json.tmp, sync identity.json.tmp, rename identity.json.tmp, write identity.json.tmp, sync directory .",
-		},
-		"the identity of a killed process": {
-			do: func(h *syncedHost) error {
-				_, err := OpenIdentity(h.fs, ".", IdentityRecord{ID: 1}, h.log)
-				return err
-			},
-			steps: "sync directory .",
-		},
-		"the extents of other hosts": {
-			do: func(h *syncedHost) error {
-				w := auditorIn(h.t, h.fs, "one", "two")
-				w.Note(2, heardOfTwo)
-				return w.Save()
-			},
-			steps: "write replica.witness, sync replica.witness, sync directory .",
-		},
-		"a mark counts even without its text": {
-			do:    func(h *syncedHost) error { return h.marks.write(markCorrupt, cause) },
-			steps: "write replica.damaged-0, sync replica.damaged-0?, sync directory .",
-		},
-		"a cleared mark": {
-			has:   "replica.flawed-0",
-			do:    func(h *syncedHost) error { return h.marks.clear(markFlawed) },
-			steps: "remove replica.flawed-0, sync directory .",
-		},
 		"a repair drops older snapshots before the mark of damage": {
 			has: "replica.damaged-0",
 			do: func(h *syncedHost) error {
@@ -136,24 +102,6 @@ func TestSyncs(t *testing.T) {
 				return failedUnless(h.Corruption() == nil)
 			},
 			steps: "sync directory machine, rename replica.damaged-0, write replica.flawed-0, sync replica.flawed-0?, sync directory .",
-		},
-		"the record of a recovery": {
-			do:    func(h *syncedHost) error { return writeFile(h.fs, "s/dropped", writeOne) },
-			steps: "write s/dropped.tmp, sync s/dropped.tmp, rename s/dropped.tmp, sync directory s",
-		},
-		"the end of a recovery": {
-			has:   "s/dropped",
-			do:    func(h *syncedHost) error { return forgetDropped(h.files) },
-			steps: "remove s/dropped, sync directory s",
-		},
-		"a group returns without its former snapshots": {
-			has: "snapshots/7/old",
-			do: func(h *syncedHost) error {
-				removed := &removedGroups{all: ranges{{7, 7}}, traces: map[uint64]belonging.Trace{7: {Removals: 1}}}
-				_, err := (&Placement{log: h.log, fs: h.fs, dir: ".", removed: removed}).Admit(7, true)
-				return err
-			},
-			steps: "remove snapshots/7/old, sync directory snapshots",
 		},
 		"a stateless snapshot follows the machine": {
 			do: func(h *syncedHost) error {
@@ -182,7 +130,7 @@ func TestSyncs(t *testing.T) {
 		cases[name] = syncs.Case{Steps: tt.steps, Prepare: func(t *testing.T, files *memfs.FS) func() error {
 			h := newSyncedHost(t, files)
 			if tt.has != "" {
-				require.NoError(t, writeFile(files, tt.has, writeOne))
+				require.NoError(t, writeFile(files, tt.has, func(io.Writer) error { return nil }))
 			}
 			return func() error { return tt.do(h) }
 		}}

@@ -22,17 +22,13 @@ const mostReceived = 64
 func (h *Host) fetch(w *Worker, e engine.FetchSnapshot) {
 	ctx, cancel := context.WithCancelCause(h.fetches.context(h.ctx))
 	r := RunnerOf(e.Group)
-	former := r.fetch
-	if former != nil {
-		former.cancel()
-	}
 	done := make(chan struct{})
-	r.fetch = &fetching{cancel: func() { cancel(nil) }, done: done}
-	r.background.Go(func() {
+	former := r.BeginFetch(func() { cancel(nil) }, done)
+	r.Go(func() {
 		defer close(done)
 		defer cancel(nil)
 		if former != nil {
-			<-former.done // the former transfer may have the same file open
+			<-former // the former transfer may have the same file open
 		}
 		select {
 		case h.receiving <- struct{}{}:
@@ -55,13 +51,13 @@ func (h *Host) fetch(w *Worker, e engine.FetchSnapshot) {
 		r.dropLeftovers()
 		h.shrinkLog()
 		if e.Discard != nil {
-			r.files.Discard(e.Discard)
+			r.Files().Discard(e.Discard)
 		}
-		info, err := r.files.Fetch(ctx, e.Info, e.From, dial, h.logger)
+		info, err := r.Files().Fetch(ctx, e.Info, e.From, dial, h.logger)
 		if err != nil {
-			r.failedFetches.Add(1)
+			r.NoteFailedFetch()
 			if h.log.Full() != nil { // the transfer may have begun after Kernel.dropParts
-				err = errors.Join(err, r.files.RemoveParts())
+				err = errors.Join(err, r.Files().RemoveParts())
 			}
 		}
 		w.Fetched(e, info, size, err, errors.Is(context.Cause(ctx), base.ErrFull))
@@ -71,11 +67,11 @@ func (h *Host) fetch(w *Worker, e engine.FetchSnapshot) {
 // lacksRoomFor reports whether the disk is known to be too full for a snapshot. A machine on disk may need as much
 // again for Restore.
 func (h *Host) lacksRoomFor(r *Runner, bytes int64) bool {
-	files, measurable := h.identity.fs.(disk.Measurable)
+	files, measurable := h.Identity().FS().(disk.Measurable)
 	if !measurable {
 		return false
 	}
-	if r.disk != nil {
+	if r.IsPersistent() {
 		bytes *= 2
 	}
 	free, size := files.Space(h.cfg.Dir)
@@ -107,35 +103,28 @@ func (f *fetches) stop(why error) {
 	}
 }
 
-// fetching is the transfer of a snapshot to this member. done is closed when it has ended.
-type fetching struct {
-	cancel func()
-	done   chan struct{}
-}
-
 // serve answers a host that has connected to receive a snapshot. The transfer stops when the group's
 // member ends.
 func (h *Host) serve(conn net.Conn, g *wire.Greeting, checks bool) error {
 	h.mu.Lock()
 	m := h.groups[g.Snapshot.Group]
 	if m != nil {
-		m.runner.background.Add(1) // so that Member.finish waits until the file is closed
-		defer m.runner.background.Done()
+		defer m.runner.Hold()() // so that Member.finish waits until the file is closed
 	}
 	h.mu.Unlock()
-	if m == nil || !m.mayFetch(h.greeter.Sender(g), g.Cluster) {
+	if m == nil || !m.mayFetch(h.Greeter().Sender(g), g.Cluster) {
 		return wire.WriteGreeting(conn, wire.Answer{Refused: fmt.Sprintf("no group %d with member %d", g.Snapshot.Group, g.From)})
 	}
 	served := make(chan struct{})
 	defer close(served)
-	m.runner.background.Go(func() {
+	m.runner.Go(func() {
 		select {
 		case <-m.ended:
 			_ = conn.Close()
 		case <-served:
 		}
 	})
-	return m.runner.files.Serve(conn, g.Snapshot, checks)
+	return m.runner.Files().Serve(conn, g.Snapshot, checks)
 }
 
 // mayFetch asks the engine whether a host may receive a snapshot of this group.

@@ -24,7 +24,7 @@ func (s *diskSpace) left() (bytes int64, known bool) { return s.free.Load(), s.s
 
 // watchSpace reads the disk space until the host ends. A worker must not do that, because the disk may hang.
 func (h *Host) watchSpace() {
-	files, measurable := h.identity.fs.(disk.Measurable)
+	files, measurable := h.Identity().FS().(disk.Measurable)
 	for measurable {
 		free, size := files.Space(h.cfg.Dir)
 		h.space.free.Store(free)
@@ -44,7 +44,7 @@ func (h *Host) watchSpace() {
 
 // shrinkLog gives room back, and more of it if the host has started a replica.Pinner. The next write reports a failure.
 func (h *Host) shrinkLog() {
-	if h.frugal.Load() {
+	if h.IsFrugal() {
 		_ = h.log.Shrink()
 	} else {
 		h.trimLog()

@@ -31,7 +31,7 @@ var tableCalls = []Mutant{
 		Change:   "A machine without Sync counts as one in memory, and applies all commands again after a restart.",
 		Expected: rules(AppliedOnce),
 		Test:     "TestOpenRefusesAHalfRightMachine",
-		Old:      "err = CheckMethods[C](machine)",
+		Old:      "err = CheckMethods[C](machine, find)",
 		New:      "err = nil",
 	},
 	{

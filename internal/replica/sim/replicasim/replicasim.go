@@ -7,7 +7,10 @@ import (
 
 	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/replica"
 )
+
+var findExtras = host.ExtrasOf[replica.Position, replica.DigestWriter]
 
 // Machines creates copies of a state machine.
 type Machines interface {
@@ -44,7 +47,7 @@ type Copy interface {
 // cannot be encoded.
 func New[M host.Machine[C, R], C, R any](create func(dir string) M) (Machines, error) {
 	var none M
-	typed, err := host.NewTyped[M, C, R](none)
+	typed, err := host.NewTyped[M, C, R](none, findExtras)
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +73,7 @@ type machines[M host.Machine[C, R], C, R any] struct {
 }
 
 func (s *machines[M, C, R]) Copy(dir string) Copy {
-	return &machineCopy[M, C, R]{typed: s.typed.With(s.create(dir))}
+	return &machineCopy[M, C, R]{typed: s.typed.With(s.create(dir), findExtras)}
 }
 
 func (s *machines[M, C, R]) Encode(command any) ([]byte, error) {

@@ -30,4 +30,6 @@ func (m *Member) FirstIndex() uint64 {
 }
 
 // RecoverBefore is replica.RecoverGroupBefore, for a group that this host has not started.
-func (h *Host) RecoverBefore(group, index uint64) error { return h.kernel.RecoverBefore(group, index) }
+func (h *Host) RecoverBefore(group, index uint64) error {
+	return host.RecoverOpenGroupBefore(h.kernel.Identity(), h.kernel.Log(), group, index, !h.kernel.IsMany())
+}
