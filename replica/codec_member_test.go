@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/typepb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/runner"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -100,7 +100,7 @@ func TestCommandWithUnknownEnumValueStopsMember(t *testing.T) {
 
 // The twin: earlier releases have committed such commands.
 func TestStoredCommandMayHaveAnUnknownEnumValue(t *testing.T) {
-	machine, err := host.NewTyped[*kinds](&kinds{}, findExtras)
+	machine, err := runner.NewTyped[*kinds](&kinds{}, findExtras)
 	require.NoError(t, err)
 	data, err := proto.Marshal(wrapperspb.Int32(99))
 	require.NoError(t, err)

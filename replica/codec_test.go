@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	commands "github.com/raft/raft/internal/replica/codec"
-	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/runner"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -112,6 +112,6 @@ func TestCommandWithUnexportedFieldsIsRefused(t *testing.T) {
 
 // checkCommands returns the error of Open for a machine with commands of this type.
 func checkCommands[C any]() error {
-	_, err := host.NewTyped[Machine[C, int], C, int](nil, findExtras)
+	_, err := runner.NewTyped[Machine[C, int], C, int](nil, findExtras)
 	return err
 }

@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"github.com/raft/raft/internal/replica/base"
-	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/internal/replica/private"
+	"github.com/raft/raft/internal/replica/runner"
 	"github.com/raft/raft/raftlog"
 )
 
@@ -84,7 +84,7 @@ type fullApplyError struct {
 	revealed error
 }
 
-func newApplyError(f host.Failure) *ApplyError {
+func newApplyError(f runner.Failure) *ApplyError {
 	e := &ApplyError{Index: f.Index, Command: f.Command, Reason: f.Reason, Stack: f.Stack, full: &fullApplyError{}}
 	e.full.copy = *e
 	return e
@@ -102,7 +102,7 @@ func (e *ApplyError) Error() string {
 	if e.isRevealed() {
 		return e.full.revealed.Error()
 	}
-	text := fmt.Sprintf("replica: applying command at index %d: %s", e.Index, host.Failure{Reason: e.Reason}.Why())
+	text := fmt.Sprintf("replica: applying command at index %d: %s", e.Index, runner.Failure{Reason: e.Reason}.Why())
 	if len(e.Stack) > 0 {
 		text += fmt.Sprintf(" (fix the state machine's code and restart; or, if all members fail at this index, "+
 			"drop the command on one of them only: "+

@@ -13,8 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/datadir"
 	"github.com/raft/raft/internal/replica/engine"
-	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/raftlog"
 )
 
@@ -73,9 +73,9 @@ func TestFormatOfMemberOpens(t *testing.T) {
 		m, err := Open(t.Context(), cfg, &total{})
 		require.NoError(t, err)
 		requireStored(t, m, 0, 1275+restarts, 44, "127.0.0.1:45565", 2)
-		me, err := host.OpenIdentity(raftlog.OS(), cfg.Dir, host.IdentityRecord{ID: 1}, m.host.Log())
+		me, err := datadir.OpenIdentity(raftlog.OS(), cfg.Dir, datadir.IdentityRecord{ID: 1}, m.host.Log())
 		require.NoError(t, err)
-		require.Equal(t, host.IdentityRecord{
+		require.Equal(t, datadir.IdentityRecord{
 			ID: 1, LogID: m.host.Log().ID(), DirID: "WYFEVWSGMOAWHNSRLRHKWCKYZX", DirIDs: map[uint64]string{2: "refused since a recovery"},
 		}, me.Get())
 		require.NoError(t, m.Close())

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/kernel"
+	"github.com/raft/raft/internal/replica/runner"
 	"github.com/raft/raft/internal/sys/metrics"
 )
 
@@ -61,7 +63,7 @@ func NewHost(cfg Config) (*Host, error) {
 }
 
 func newHost(cfg Config, many bool) (*Host, error) {
-	h, err := host.Open(host.Config(cfg), many)
+	h, err := host.Open(kernel.Config(cfg), many)
 	if err != nil {
 		return nil, err
 	}
@@ -85,11 +87,11 @@ func newHost(cfg Config, many bool) (*Host, error) {
 func Start[M Machine[C, R], C, R any](ctx context.Context, h *Host, group Group, machine M) (*Member[M, C, R], error) {
 	m := &Member[M, C, R]{host: h.host, opened: time.Now(), pending: pendingOf[R](h.host)}
 	var err error
-	if m.typed.Typed, err = host.NewTyped[M, C, R](machine, findExtras); err != nil {
+	if m.typed.Typed, err = runner.NewTyped[M, C, R](machine, findExtras); err != nil {
 		return nil, err
 	}
 	started := func(member *host.Member) { m.member, m.done, member.Owner = member, member.Done(), m }
-	if _, err = h.host.Start(ctx, host.Group(group), &m.typed, started); err != nil {
+	if _, err = h.host.Start(ctx, kernel.Group(group), &m.typed, started); err != nil {
 		return nil, err
 	}
 	return m, nil

@@ -3,7 +3,7 @@ package replica
 import (
 	"io"
 
-	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/runner"
 )
 
 // Machine is a state machine. C is the type of its commands, R the type of their results; Open
@@ -124,10 +124,10 @@ type Digester interface {
 // DigestWriter computes a hash of the bytes written to it.
 type DigestWriter interface{ io.Writer }
 
-func findExtras(machine any) *host.Extras { return host.ExtrasOf[Position, DigestWriter](machine) }
+func findExtras(machine any) *runner.Extras { return runner.ExtrasOf[Position, DigestWriter](machine) }
 
 // typed is the state machine of a member, and the encoding of its commands.
-type typed[M Machine[C, R], C, R any] struct{ host.Typed[M, C, R] }
+type typed[M Machine[C, R], C, R any] struct{ runner.Typed[M, C, R] }
 
-// Failed implements host.AnyMachine.
-func (*typed[M, C, R]) Failed(f host.Failure) error { return newApplyError(f) }
+// Failed implements runner.AnyMachine.
+func (*typed[M, C, R]) Failed(f runner.Failure) error { return newApplyError(f) }

@@ -3,7 +3,7 @@ package replica
 import (
 	"slices"
 
-	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/offline"
 )
 
 // Recovery describes the new cluster that Recover has made.
@@ -40,7 +40,7 @@ type Recovery struct {
 //
 // For the directory of a Host, the error matches [ErrConfig]: use RecoverGroups.
 func Recover(dir string, options ...ChangeOption) (r *Recovery, err error) {
-	recovery, err := host.Recover(dir, slices.Contains(options, Force))
+	recovery, err := offline.Recover(dir, slices.Contains(options, Force))
 	return (*Recovery)(recovery), err
 }
 
@@ -50,7 +50,7 @@ func Recover(dir string, options ...ChangeOption) (r *Recovery, err error) {
 //
 // The other hosts may go on running, so RecoverGroups does not look for running members. "raftctl recover" can ask them.
 func RecoverGroups(dir string, groups ...uint64) (map[uint64]Recovery, error) {
-	done, err := host.RecoverGroups(dir, groups...)
+	done, err := offline.RecoverGroups(dir, groups...)
 	recovered := map[uint64]Recovery{}
 	for id, r := range done {
 		recovered[id] = Recovery(r)
@@ -70,12 +70,12 @@ func RecoverGroups(dir string, groups ...uint64) (map[uint64]Recovery, error) {
 // index. If the process was killed, RecoverBefore cannot tell how far the database got, so the next [Open] makes
 // that check instead. For the directory of a [Host], use [RecoverGroupBefore].
 func RecoverBefore(dir string, index uint64, options ...ChangeOption) error {
-	return host.RecoverBefore(dir, index, slices.Contains(options, Force))
+	return offline.RecoverBefore(dir, index, slices.Contains(options, Force))
 }
 
 // RecoverGroupBefore is like [RecoverBefore], for one group of a [Host] that is not running.
 func RecoverGroupBefore(dir string, group, index uint64) error {
-	return host.RecoverGroupBefore(dir, group, index)
+	return offline.RecoverGroupBefore(dir, group, index)
 }
 
 // Inspect describes the groups in the directory of a member or a Host that is not running, by
@@ -89,6 +89,6 @@ func RecoverGroupBefore(dir string, group, index uint64) error {
 // The error matches raft.ErrDataLoss if the whole log is corrupt, and raftlog.ErrLocked if the directory is in use.
 // An I/O error while reading fails the whole call, and never matches raft.ErrDataLoss.
 func Inspect(dir string) (all []GroupStatus, err error) {
-	groups, err := host.Inspect(dir)
+	groups, err := offline.Inspect(dir)
 	return groupStatusOf(groups), err
 }

@@ -10,7 +10,9 @@ import (
 	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/kernel"
 	"github.com/raft/raft/internal/replica/private"
+	"github.com/raft/raft/internal/replica/runner"
 	"github.com/raft/raft/internal/sys/notify"
 )
 
@@ -45,8 +47,8 @@ type pending[R any] struct {
 // Open. ctx limits only the time until Open returns. The error matches [ErrConfig] if the Config or the state machine
 // cannot be used.
 func Open[M Machine[C, R], C, R any](ctx context.Context, cfg Config, machine M) (*Member[M, C, R], error) {
-	if _, err := host.NewTyped[M, C, R](machine, findExtras); err != nil {
-		(*host.Config)(&cfg).CloseListener()
+	if _, err := runner.NewTyped[M, C, R](machine, findExtras); err != nil {
+		(*kernel.Config)(&cfg).CloseListener()
 		return nil, err
 	}
 	h, err := newHost(cfg, false)

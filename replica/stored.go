@@ -3,12 +3,12 @@ package replica
 import (
 	"io"
 
-	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/offline"
 )
 
 // Stored gives read access to the data directory of a stopped member, for tools that export its state. See
 // [ReadStored].
-type Stored struct{ stored *host.Stored }
+type Stored struct{ stored *offline.Stored }
 
 // ReadStored opens the data directory of a stopped member, calls f with it, and returns the error of f. The member
 // cannot start during the call. ReadStored writes nothing to dir, so the disk may be full or read-only. It opens no
@@ -18,7 +18,7 @@ type Stored struct{ stored *host.Stored }
 // [ErrConfig] if dir is not the directory of a member. Any other corruption is reported by [Stored.Replay], if it
 // affects the replay.
 func ReadStored(dir string, f func(*Stored) error) error {
-	return host.ReadStored(dir, func(s *host.Stored) error { return f(&Stored{s}) })
+	return offline.ReadStored(dir, func(s *offline.Stored) error { return f(&Stored{s}) })
 }
 
 // Replay brings the caller's copy of the state up to date from the stored snapshots and log. applied is the last
@@ -33,7 +33,7 @@ func ReadStored(dir string, f func(*Stored) error) error {
 // If the log is corrupt, Replay stops at the first lost entry after applied. If the corruption may have affected
 // the result, the error matches raft.ErrDataLoss, and the last replayed commands may be uncommitted.
 func (s *Stored) Replay(applied, committed uint64, restore func(io.Reader) error, apply func(command []byte) error) error {
-	return s.stored.Replay(host.Replay{Applied: applied, Committed: committed, Restore: restore, Apply: apply})
+	return s.stored.Replay(offline.Replay{Applied: applied, Committed: committed, Restore: restore, Apply: apply})
 }
 
 // Diverged reports whether the member's state differed from that of others at its last comparison (see

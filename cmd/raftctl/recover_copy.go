@@ -11,7 +11,7 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/offline"
 	"github.com/raft/raft/internal/sys/oserr"
 	"github.com/raft/raft/raftlog"
 )
@@ -22,7 +22,7 @@ func (s *session) copyBeforeRecovery(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	release, err := host.Hold(dir)
+	release, err := offline.Hold(dir)
 	if err != nil {
 		return err
 	}
@@ -36,7 +36,7 @@ func (s *session) copyBeforeRecovery(ctx context.Context, dir string) error {
 		return err
 	}
 	p := s.StartProgress(func(n int64) string { return "copied " + size(n) })
-	err = copier{ctx: ctx, progress: p, skip: host.LockPath(dir)}.copyEntries(dir, partial)
+	err = copier{ctx: ctx, progress: p, skip: offline.LockPath(dir)}.copyEntries(dir, partial)
 	p.End()
 	if err == nil {
 		err = oserr.RetryInUse(func() error { return os.Rename(partial, target) })

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/offline"
 	"github.com/raft/raft/replica/admin"
 )
 
@@ -17,8 +17,8 @@ type dataDir struct {
 	isLink bool
 	// inUse: a process holds the directory, so its log was not read.
 	inUse bool
-	host.Owner
-	host.LogSummary
+	offline.Owner
+	offline.LogSummary
 }
 
 // asideRequest is what the operator has said about the directory.

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/cli"
-	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/offline"
 	"github.com/raft/raft/internal/replica/phrase"
 	"github.com/raft/raft/replica/admin"
 )
@@ -82,9 +82,9 @@ func TestSetAsideDecisions(t *testing.T) {
 		usual       = all()
 		former      = change(func(f *facts) { f.former = true })
 		reject      = change(func(f *facts) { f.rejectHistory = true })
-		inUse       = change(func(f *facts) { f.inUse, f.LogSummary = true, host.LogSummary{} })
+		inUse       = change(func(f *facts) { f.inUse, f.LogSummary = true, offline.LogSummary{} })
 		empty       = change(func(f *facts) { f.dataDir = dataDir{empty: true} })
-		corruptLog  = change(func(f *facts) { f.LogSummary = host.LogSummary{} })
+		corruptLog  = change(func(f *facts) { f.LogSummary = offline.LogSummary{} })
 		anonymous   = change(func(f *facts) { f.dataDir = dataDir{} })
 		unlisted    = change(func(f *facts) { f.ID = 9 })
 		ofClusterB  = change(func(f *facts) { f.Cluster = "B" })

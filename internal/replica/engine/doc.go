@@ -6,7 +6,7 @@
 //
 // Member 1 leads members 2 and 3, and all logs end at index 7. A program calls Do on member 1.
 //
-//  1. Do passes a Call to the group's worker (host.Worker), and waits. The worker calls Step with it in Input.Calls.
+//  1. Do passes a Call to the group's worker (kernel.Worker), and waits. The worker calls Step with it in Input.Calls.
 //  2. Group.begin queues the call, and Group.process takes over. Its step propose tags the command, and package raft
 //     makes it entry 8. Then replicate adds two appends to the Output, and store adds a Batch.
 //  3. The worker sends the appends, and gives the batch to the log. So the leader syncs while they travel.
@@ -15,7 +15,7 @@
 //     elect a leader without entry 8, although Do has returned.
 //  5. Member 1 gets that acknowledgement, and its own batch. Its step resume reports the sync, and package raft
 //     commits entry 8. Then apply finds the call by its tag, and adds both to the Output as a Task.
-//  6. The worker gives the task to the group's runner (host.Runner). On another goroutine, that calls Apply and
+//  6. The worker gives the task to the group's runner (runner.Runner). On another goroutine, that calls Apply and
 //     finishes the call, so Do returns. Input.Applied later reports index 8.
 //
 // On a follower, Do forwards the command, and returns the result of the local Apply. Each proposal is bound to the

@@ -3,6 +3,8 @@ package host
 import (
 	"slices"
 	"sync"
+
+	"github.com/raft/raft/internal/replica/runner"
 )
 
 // appliers are the goroutines that call state machines for one worker. Any call may take long, so the
@@ -17,7 +19,7 @@ type appliers struct {
 	wake  chan struct{} // with room for one signal
 
 	mu      sync.Mutex
-	waiting []*Runner
+	waiting []*runner.Runner
 	taken   int  // the number of runners at the front of waiting that have an applier
 	coming  bool // an applier was woken or started, and has not taken a runner yet
 	parked  int
@@ -28,7 +30,7 @@ type appliers struct {
 const mostParked = 3
 
 // add makes sure that Run is called for each of these runners.
-func (a *appliers) add(runners []*Runner) {
+func (a *appliers) add(runners []*runner.Runner) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.waiting = append(a.waiting, runners...)
@@ -79,7 +81,7 @@ func (a *appliers) work(summoned bool) (parked bool) {
 	return parked
 }
 
-func (a *appliers) take() *Runner {
+func (a *appliers) take() *runner.Runner {
 	r := a.waiting[a.taken]
 	a.taken++
 	if 2*a.taken >= len(a.waiting) { // so the slice stays short even if it is never empty

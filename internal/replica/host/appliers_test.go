@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/runner"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -22,8 +23,8 @@ type hooked struct {
 
 func (h *hooked) Apply([]byte) uint64 { h.apply(); return 0 }
 
-func runnerOf(apply func()) *Runner {
-	r := newRunner(counting(&hooked{apply: apply}), nil)
+func runnerOf(apply func()) *runner.Runner {
+	r := runner.New(counting(&hooked{apply: apply}), nil)
 	r.Connect(func(func(*engine.Engine)) {}, func(engine.Applied) {}, nil)
 	return r
 }
@@ -44,7 +45,7 @@ func TestAppliersLetNoRunnerWait(t *testing.T) {
 		}}
 		for _, n := range []int{1, 2, 3, 20, 1, 7, 20} {
 			var begun atomic.Int64
-			var runners []*Runner
+			var runners []*runner.Runner
 			release := make(chan struct{})
 			for i := range n {
 				r := runnerOf(func() {
@@ -76,7 +77,7 @@ func TestAppliersRunWorkThatArrivesWithTheEnd(t *testing.T) {
 		applied := 0
 		r := runnerOf(func() { applied++ })
 		r.Submit(command(1))
-		a.add([]*Runner{r})
+		a.add([]*runner.Runner{r})
 		synctest.Wait()
 		require.Equal(t, 1, a.parked)
 		r.Submit(command(2))

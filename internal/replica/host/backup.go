@@ -12,6 +12,7 @@ import (
 	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/private"
+	"github.com/raft/raft/internal/replica/runner"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/sys/notify"
 )
@@ -95,11 +96,11 @@ func (m *Member) backup(ctx context.Context, w io.Writer) error {
 	go func() {
 		defer close(written)
 		defer release()
-		err := snapshot.WriteBackup(to, about, j.writeTo)
-		if err != nil && j.interrupted() != nil {
+		err := snapshot.WriteBackup(to, about, j.WriteState)
+		if err != nil && j.Interrupted() != nil {
 			err = errBackupInterrupted
 		}
-		j.end(err)
+		j.End(err)
 		to.CloseWithError(err)
 	}()
 	defer from.Close() // w may panic
@@ -115,9 +116,9 @@ func (m *Member) backup(ctx context.Context, w io.Writer) error {
 var errBackupInterrupted = fmt.Errorf("%w, so this backup has failed: take another one", base.ErrReplaced)
 
 // copyForBackup calls Snapshot, and notes the index and the time of that state. The caller must end the job.
-func (m *Member) copyForBackup(ctx context.Context, about *snapshot.Backup) (j *job, failed error) {
+func (m *Member) copyForBackup(ctx context.Context, about *snapshot.Backup) (j *runner.Job, failed error) {
 	r := m.runner
-	err := m.seeIntact(ctx, forOperator, func() {
+	err := m.seeIntact(ctx, runner.ForOperator, func() {
 		j, failed = r.BeginJob()
 		if failed != nil {
 			failed = errBackupInterrupted
@@ -128,7 +129,7 @@ func (m *Member) copyForBackup(ctx context.Context, about *snapshot.Backup) (j *
 		about.Taken = time.Now()
 		failed = r.SnapshotFor(ctx, j)
 		if failed != nil {
-			j.end(failed)
+			j.End(failed)
 		}
 	})
 	if failed != nil && ctx.Err() != nil {
@@ -145,7 +146,7 @@ const backupPatience = time.Second
 
 // restoreWaitsFor returns true as soon as a backup holds up a restore, or false when ctx ends. If Commit waits for a
 // lock that the backup holds, the restore never gets as far as the gate. So this also watches the machine's progress.
-func (m *Member) restoreWaitsFor(ctx context.Context, j *job) bool {
+func (m *Member) restoreWaitsFor(ctx context.Context, j *runner.Job) bool {
 	ticker := time.NewTicker(backupPatience)
 	defer ticker.Stop()
 	for busy, applied := false, uint64(0); ; {
@@ -158,7 +159,7 @@ func (m *Member) restoreWaitsFor(ctx context.Context, j *job) bool {
 		}
 		status, _ := m.Status()
 		wasBusy := busy
-		busy = m.runner.activity() != "" && (status.Restoring > 0 || m.restoring.Load() > 0)
+		busy = m.runner.Activity() != "" && (status.Restoring > 0 || m.restoring.Load() > 0)
 		if wasBusy && busy && status.Applied == applied {
 			return true
 		}
@@ -196,7 +197,7 @@ func (p *progress) Write(b []byte) (int, error) {
 // copyBackup copies a backup. If ctx ends meanwhile, the error says which side took most of the time.
 func copyBackup(ctx context.Context, w io.Writer, from io.Reader) error {
 	began, writing := time.Now(), time.Duration(0)
-	_, err := io.Copy(writerFunc(func(b []byte) (int, error) {
+	_, err := io.Copy(runner.WriterFunc(func(b []byte) (int, error) {
 		at := time.Now()
 		defer func() { writing += time.Since(at) }()
 		return w.Write(b)

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/raft/raft/internal/replica/kernel"
 )
 
 // warnOfCertificateName logs if the other members would refuse this host's certificate for its names. Otherwise only they
@@ -17,7 +19,7 @@ import (
 func (h *Host) warnOfCertificateName() {
 	address := h.cfg.Members[h.cfg.ID]
 	host, port, _ := net.SplitHostPort(address)
-	if _, err := strconv.ParseUint(port, 10, 16); err != nil || isAnyHost(host) {
+	if _, err := strconv.ParseUint(port, 10, 16); err != nil || kernel.IsAnyHost(host) {
 		return // with Config.Dial, an address may be any string
 	}
 	err := refusalOfName(h.cfg.TLS, host)

@@ -11,6 +11,8 @@ import (
 	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/kernel"
+	"github.com/raft/raft/internal/replica/runner"
 	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftlog/memfs"
 )
@@ -35,9 +37,9 @@ func withRunningClock(t *testing.T, test func(t *testing.T, h *Host, at func(tic
 }
 
 // engineTick returns the tick of a worker's engine, without waking the worker.
-func engineTick(w *Worker) uint64 {
+func engineTick(w *kernel.Worker) uint64 {
 	synctest.Wait()
-	defer w.waitingCalls() // its lock orders this read before the worker's next step
+	defer w.WaitingCalls() // its lock orders this read before the worker's next step
 	return w.Engine().Now()
 }
 
@@ -45,7 +47,7 @@ func engineTick(w *Worker) uint64 {
 // second takes it away.
 func wakeAGroup(t *testing.T, h *Host) (wake, rest func(*engine.Engine)) {
 	_, g := openJoining(t, h)
-	m := &Member{host: h, group: g, runner: RunnerOf(g), ended: make(chan struct{}), done: make(chan struct{}), release: func() {}}
+	m := &Member{host: h, group: g, runner: runner.Of(g), ended: make(chan struct{}), done: make(chan struct{}), release: func() {}}
 	wake = func(e *engine.Engine) {
 		h.mu.Lock()
 		defer h.mu.Unlock()

@@ -7,6 +7,7 @@ import (
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/kernel"
 	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/transport"
 	"github.com/raft/raft/internal/sys/notify"
@@ -113,9 +114,26 @@ func (h *Host) named() map[uint64]bool {
 func (h *Host) forgetHosts() {
 	notify.Every(h.ctx.Done(), transport.TidyEvery, func() {
 		h.transport.Tidy(h.named())
-		h.event(func(e *engine.Engine) { e.KeepHosts(h.transport.Knows) })
+		h.Event(func(e *engine.Engine) { e.KeepHosts(h.transport.Knows) })
 	})
 }
 
 // WrongSums returns replica.Metrics.ChecksumErrors.
 func (h *Host) WrongSums() uint64 { return h.transport.WrongSums() }
+
+// warnOfConfig logs what is doubtful about the Config of a host that listens on l.
+func (h *Host) warnOfConfig(l net.Listener) {
+	c := h.cfg
+	if c.TLS != nil && c.TLS.GetCertificate != nil && c.TLS.GetClientCertificate == nil {
+		h.logger.Warn("Config.TLS sets GetCertificate, but outgoing connections to other members do not use it: " +
+			"set GetClientCertificate, too")
+	}
+	// Debian gives the name of a machine the address 127.0.1.1. Listening on all interfaces instead would
+	// open a port that the user may take for private, and collide with other members on this machine.
+	host, port, _ := net.SplitHostPort(c.Listen)
+	if bound, ok := l.Addr().(*net.TCPAddr); ok && c.Listener == nil && bound.IP.IsLoopback() && !kernel.IsLoopback(host) {
+		h.logger.Warn("this member's host name resolves to a loopback address on this server, "+
+			"so other servers cannot reach it: set Listen, "+
+			"or correct /etc/hosts", "name", host, "listens", bound.String(), "suggested_listen", ":"+port)
+	}
+}

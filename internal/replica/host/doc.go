@@ -1,12 +1,8 @@
-// Package host does what its engines decide, and tells them what has happened. It implements package
-// replica, without the type parameters.
+// Package host runs a kernel in a program: it has the goroutines, the clock, the connections and the waiting calls.
+// It implements package replica, without the type parameters.
 //
-// A Kernel (kernel*.go) owns the directory, the log and some workers. Each Worker runs one engine, and hands its
-// frames to a Network, its batches to a LogWriter, and other slow work to a Driver. Each group has a Runner, which
-// calls the state machine through a gate (gate.go). Package simhost drives all this, too, so decisions belong in the Kernel.
+// A Host steps each worker on a goroutine (loop.go, clock.go), and gives slow work to others (driver.go, appliers.go).
+// A Member serves the callers of one group.
 //
-// A Host adds the goroutines (driver.go, loop.go), the clock, a transport, and a Member for the callers of each group.
-//
-// The directory holds the log, the snapshots, and identity.json (identity.go). Recover and Inspect work on
-// the directory of a host that does not run.
+// No simulation runs this package, so a decision belongs in the engine or the kernel.
 package host

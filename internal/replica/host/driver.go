@@ -4,7 +4,10 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/replica/base"
+	"github.com/raft/raft/internal/replica/datadir"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/kernel"
+	"github.com/raft/raft/internal/replica/runner"
 	"github.com/raft/raft/internal/sys/notify"
 )
 
@@ -15,14 +18,14 @@ func (d driver) Apply(worker int, tasks []engine.Task) { d.loops[worker].apply(t
 
 func (d driver) Store(g *engine.Group, store func()) {
 	if g != nil {
-		RunnerOf(g).Go(store)
+		runner.Of(g).Go(store)
 	} else {
 		d.running.Go(store)
 	}
 }
 
 func (d driver) Tidy(g *engine.Group, removeSnapshots func() error) {
-	RunnerOf(g).Go(func() {
+	runner.Of(g).Go(func() {
 		if err := removeSnapshots(); err != nil {
 			d.logger.Warn("removing old snapshots failed", "err", err)
 		}
@@ -30,14 +33,14 @@ func (d driver) Tidy(g *engine.Group, removeSnapshots func() error) {
 }
 
 // FetchEntries lets Host.close wait for the read. A member that ends does not wait: its log stays open.
-func (d driver) FetchEntries(f *EntryFetch) {
+func (d driver) FetchEntries(f *kernel.EntryFetch) {
 	d.running.Go(func() {
 		f.Read()
 		f.Finish()
 	})
 }
 
-func (d driver) Fetch(w *Worker, e engine.FetchSnapshot) { d.fetch(w, e) }
+func (d driver) Fetch(w *kernel.Worker, e engine.FetchSnapshot) { d.fetch(w, e) }
 
 func (d driver) StopFetches() { d.fetches.stop(base.ErrFull) }
 
@@ -92,6 +95,6 @@ func (h *Host) watchAuditor() {
 		case <-h.Noted():
 		}
 		h.SaveNotes(ended)
-		_ = notify.Sleep(h.ctx, AuditorTicks*h.cfg.Tick)
+		_ = notify.Sleep(h.ctx, datadir.AuditorTicks*h.cfg.Tick)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/restore"
+	"github.com/raft/raft/internal/replica/runner"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -28,7 +29,7 @@ type Token struct {
 
 // Seen returns the token of a member's state. Any goroutine may call it.
 func Seen(g *engine.Group) Token {
-	index := RunnerOf(g).Index() // first, because the id is known before any entry is applied
+	index := runner.Of(g).Index() // first, because the id is known before any entry is applied
 	return Token{Cluster: g.Cluster(), Index: index}
 }
 
@@ -142,7 +143,7 @@ func (m *Member) Commands(ctx context.Context, after Token, yield func(*raftpb.E
 				return err
 			}
 		}
-		if err != nil && m.runner.stopped() == nil { // otherwise the log may just have been closed
+		if err != nil && m.runner.Stopped() == nil { // otherwise the log may just have been closed
 			return err
 		}
 	}
@@ -150,7 +151,7 @@ func (m *Member) Commands(ctx context.Context, after Token, yield func(*raftpb.E
 
 // awaitFeed waits until a feed is ready, unless ctx or this member has ended.
 func (m *Member) awaitFeed(ctx context.Context, feed *Feed) error {
-	if err := m.runner.stopped(); err != nil {
+	if err := m.runner.Stopped(); err != nil {
 		return err
 	}
 	if err := m.whyEnded(ctx); err != nil || feed.Ready() {

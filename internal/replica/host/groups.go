@@ -12,22 +12,18 @@ import (
 
 	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/datadir"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/kernel"
 	"github.com/raft/raft/internal/replica/private"
+	"github.com/raft/raft/internal/replica/runner"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftlog"
 )
 
-// Group has the fields of replica.Group, which describes them.
-type Group struct {
-	ID      uint64
-	Members map[uint64]string
-	Join    bool
-}
-
 // Start implements replica.Start. It calls `started` before any other goroutine can find the member.
-func (h *Host) Start(ctx context.Context, group Group, machine AnyMachine, started func(*Member)) (*Member, error) {
+func (h *Host) Start(ctx context.Context, group kernel.Group, machine runner.AnyMachine, started func(*Member)) (*Member, error) {
 	if err := h.enter(group.ID); err != nil {
 		return nil, err
 	}
@@ -40,12 +36,12 @@ func (h *Host) Start(ctx context.Context, group Group, machine AnyMachine, start
 		return nil, closedError(group.ID)
 	}
 	if private.In(err) != nil {
-		ofGroup(h.logger, group.ID).Error("the member cannot start, because its state machine has failed", "err", err)
+		kernel.OfGroup(h.logger, group.ID).Error("the member cannot start, because its state machine has failed", "err", err)
 	}
 	return m, private.Reveal(err)
 }
 
-func (h *Host) start(ctx context.Context, group Group, machine AnyMachine, started func(*Member)) (m *Member, err error) {
+func (h *Host) start(ctx context.Context, group kernel.Group, machine runner.AnyMachine, started func(*Member)) (m *Member, err error) {
 	launch, err := h.Claim(group)
 	if err != nil {
 		return nil, err
@@ -57,7 +53,7 @@ func (h *Host) start(ctx context.Context, group Group, machine AnyMachine, start
 		}
 	}()
 	ended := make(chan struct{})
-	g, err := launch.Open(ctx, machine, LaunchOptions{
+	g, err := launch.Open(ctx, machine, kernel.LaunchOptions{
 		SnapshotBytes: h.cfg.SnapshotBytes,
 		Prepare: func(files *snapshot.Dir) {
 			files.Pace(h.writing, h.sending, ended)
@@ -72,7 +68,7 @@ func (h *Host) start(ctx context.Context, group Group, machine AnyMachine, start
 		host:       h,
 		group:      g,
 		worker:     launch.Worker,
-		runner:     RunnerOf(g),
+		runner:     runner.Of(g),
 		configured: launch.Entrance.Members,
 		joins:      launch.Entrance.Join,
 		release:    launch.Release,
@@ -112,7 +108,7 @@ func (h *Host) Owner(group uint64) any {
 
 // Groups returns the numbers of all groups that run or have data on this host, ascending.
 func (h *Host) Groups() []uint64 {
-	ids := slices.DeleteFunc(h.log.Groups(), IsPage)
+	ids := slices.DeleteFunc(h.log.Groups(), datadir.IsPage)
 	h.mu.Lock()
 	ids = slices.AppendSeq(ids, maps.Keys(h.groups))
 	h.mu.Unlock()

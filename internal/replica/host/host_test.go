@@ -16,7 +16,9 @@ import (
 
 	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/kernel"
 	"github.com/raft/raft/internal/replica/membership"
+	"github.com/raft/raft/internal/replica/runner"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/replica/transport"
 	"github.com/raft/raft/internal/replica/wire"
@@ -26,7 +28,7 @@ import (
 
 // openAlone opens a host that is the only member of its groups.
 func openAlone(t *testing.T) *Host {
-	h, err := Open(Config{ID: 1, Dir: t.TempDir(), Members: map[uint64]string{1: "127.0.0.1:0"}, Logger: slog.New(slog.DiscardHandler)}, true)
+	h, err := Open(kernel.Config{ID: 1, Dir: t.TempDir(), Members: map[uint64]string{1: "127.0.0.1:0"}, Logger: slog.New(slog.DiscardHandler)}, true)
 	require.NoError(t, err)
 	t.Cleanup(h.End)
 	return h
@@ -34,7 +36,7 @@ func openAlone(t *testing.T) *Host {
 
 // startAndCount starts a group, and applies a command. It returns the member and the command's result.
 func startAndCount(t *testing.T, h *Host, group uint64) (m *Member, count uint64) {
-	m, err := h.Start(t.Context(), Group{ID: group}, counting(&counter{}), func(*Member) {})
+	m, err := h.Start(t.Context(), kernel.Group{ID: group}, counting(&counter{}), func(*Member) {})
 	require.NoError(t, err)
 	c := &engine.Call{Data: make([]byte, wire.TagSize), Result: &count, Done: make(chan struct{}, 1)}
 	require.NoError(t, m.Do(t.Context(), c))
@@ -72,7 +74,7 @@ func TestGroupRestartWaitsForRefusedWrites(t *testing.T) {
 	b, g, refused := &engine.Batch{}, h.log.Group(1), m.worker.Refused()
 	require.NoError(t, b.SetNote(g, g.Note()))
 	refused.Take(b, base.ErrFull)
-	_, err := h.Start(t.Context(), Group{ID: 1}, counting(&counter{}), func(*Member) {})
+	_, err := h.Start(t.Context(), kernel.Group{ID: 1}, counting(&counter{}), func(*Member) {})
 	require.ErrorIs(t, err, base.ErrFull)
 	startAndCount(t, h, 2)
 
@@ -104,13 +106,13 @@ func TestSnapshotTransferEndsWithMember(t *testing.T) {
 		addresses[id], listeners[id] = l.Addr().String(), l
 	}
 	for id, l := range listeners {
-		h, err := Open(Config{ID: id, Dir: t.TempDir(), Members: addresses, Listener: l, Plaintext: true, SnapshotBytes: 1, Logger: slog.New(slog.DiscardHandler)}, true)
+		h, err := Open(kernel.Config{ID: id, Dir: t.TempDir(), Members: addresses, Listener: l, Plaintext: true, SnapshotBytes: 1, Logger: slog.New(slog.DiscardHandler)}, true)
 		require.NoError(t, err)
 		defer h.End()
 		hosts[id] = h
 		h.transport.Reach(addresses, true)
 	}
-	group := Group{ID: 1, Members: map[uint64]string{1: addresses[1], 2: addresses[2]}}
+	group := kernel.Group{ID: 1, Members: map[uint64]string{1: addresses[1], 2: addresses[2]}}
 	m, err := hosts[1].Start(t.Context(), group, counting(&bulky{}), func(*Member) {})
 	require.NoError(t, err)
 	_, err = hosts[2].Start(t.Context(), group, counting(&counter{}), func(*Member) {})
@@ -141,7 +143,7 @@ func TestLongAddressThatIsStoredStaysValid(t *testing.T) {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		require.NoError(t, err)
 		dial := func(context.Context, string) (net.Conn, error) { return nil, io.EOF }
-		h, err := Open(Config{ID: 1, Dir: dir, Members: map[uint64]string{1: address}, Listener: l, Dial: dial, Plaintext: true,
+		h, err := Open(kernel.Config{ID: 1, Dir: dir, Members: map[uint64]string{1: address}, Listener: l, Dial: dial, Plaintext: true,
 			Logger: slog.New(slog.DiscardHandler)}, true)
 		require.NoError(t, err)
 		return h
@@ -159,15 +161,15 @@ func TestLongAddressThatIsStoredStaysValid(t *testing.T) {
 	require.EqualValues(t, 2, count)
 	require.NoError(t, m.Add(t.Context(), 1, long, ChangeOptions{}), "as for a change of its role")
 	require.ErrorContains(t, m.Move(t.Context(), 1, long+"b"), "more than the limit")
-	_, err := h.Start(t.Context(), Group{ID: 2}, counting(&counter{}), func(*Member) {})
+	_, err := h.Start(t.Context(), kernel.Group{ID: 2}, counting(&counter{}), func(*Member) {})
 	require.ErrorContains(t, err, "more than the limit", "a new group")
 	require.NoError(t, m.Move(t.Context(), 1, "short"))
 }
 
 // hostOn returns a host whose workers do not run, and which has no connections.
 func hostOn(t *testing.T, files raftlog.FS, workers uint64) *Host {
-	cfg := Config{ID: 1, Dir: ".", Members: map[uint64]string{1: "a:1"}, Tick: clockTick, Logger: slog.New(slog.DiscardHandler)}
-	k, err := OpenKernel(cfg, KernelOptions{Many: true, DirID: "one", Log: raftlog.Options{FS: files}})
+	cfg := kernel.Config{ID: 1, Dir: ".", Members: map[uint64]string{1: "a:1"}, Tick: clockTick, Logger: slog.New(slog.DiscardHandler)}
+	k, err := kernel.Open(cfg, kernel.Options{Many: true, DirID: "one", Log: raftlog.Options{FS: files}})
 	require.NoError(t, err)
 	h := newHost(k)
 	h.transport = transport.New(h.ctx, transport.Config{Greeter: k.Greeter()})
@@ -186,11 +188,11 @@ func hostOn(t *testing.T, files raftlog.FS, workers uint64) *Host {
 }
 
 // openJoining returns a group that its engine has not got yet.
-func openJoining(t *testing.T, h *Host) (*Launch, *engine.Group) {
-	launch, err := h.Claim(Group{Join: true})
+func openJoining(t *testing.T, h *Host) (*kernel.Launch, *engine.Group) {
+	launch, err := h.Claim(kernel.Group{Join: true})
 	require.NoError(t, err)
 	defer launch.Release()
-	g, err := launch.Open(t.Context(), counting(&counter{}), LaunchOptions{Random: rand.New(rand.NewPCG(1, 2))})
+	g, err := launch.Open(t.Context(), counting(&counter{}), kernel.LaunchOptions{Random: rand.New(rand.NewPCG(1, 2))})
 	require.NoError(t, err)
 	return launch, g
 }
@@ -207,6 +209,6 @@ func (c *counter) Snapshot() (func(io.Writer) error, error) {
 
 func (c *counter) Restore(r io.Reader) error { return binary.Read(r, binary.LittleEndian, &c.n) }
 
-func counting[M Machine[[]byte, uint64]](machine M) AnyMachine {
-	return &Typed[M, []byte, uint64]{Machine: machine}
+func counting[M runner.Machine[[]byte, uint64]](machine M) runner.AnyMachine {
+	return &runner.Typed[M, []byte, uint64]{Machine: machine}
 }

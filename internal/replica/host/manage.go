@@ -11,6 +11,7 @@ import (
 	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/kernel"
 	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftpb"
@@ -33,7 +34,7 @@ func (m *Member) Add(ctx context.Context, id uint64, address string, how ChangeO
 func (m *Member) Replace(ctx context.Context, former, id uint64, address string, how ChangeOptions) (err error) {
 	// If an earlier call has succeeded, only the new member is left.
 	if id == 0 {
-		address = m.host.cfg.trimmed(address)
+		address = m.host.cfg.Trimmed(address)
 		if err := m.requireKnown(ctx, func() bool { return m.has(former) || m.listedAt(address, former) != 0 }); err != nil {
 			return err
 		}
@@ -191,7 +192,7 @@ func (m *Member) add(ctx context.Context, id uint64, address string, former uint
 		}
 		select {
 		case <-changed:
-		case <-m.pulse.next():
+		case <-m.pulse.Next():
 			if err := w.check(ctx); err != nil {
 				return base.UnknownOutcome(fmt.Errorf("member %d at %s has not caught up yet: %w", id, address, err))
 			}
@@ -256,7 +257,7 @@ func (m *Member) unheard(id uint64) string {
 	cfg := m.host.cfg
 	v, _ := m.now()
 	logged, configured := v.Members.Addresses[cfg.ID], cfg.Members[cfg.ID]
-	moved := logged != configured && cfg.isDialable(configured)
+	moved := logged != configured && cfg.IsDialable(configured)
 	if moved && !m.host.many {
 		return ", maybe because " + belonging.MovedAdvice(logged, configured)
 	}
@@ -276,25 +277,25 @@ func (m *Member) usable(id uint64, address string) (string, error) {
 	}
 	address, err := m.host.usable(fmt.Sprintf("member %d", id), address)
 	if err == nil {
-		m.host.warnOfAddresses(map[uint64]string{id: address})
+		m.host.WarnOfAddresses(map[uint64]string{id: address})
 	}
 	return address, err
 }
 
 // requireFit refuses an address that is too long for the log.
 func (m *Member) requireFit(address string) error {
-	address = m.host.cfg.trimmed(address)
+	address = m.host.cfg.Trimmed(address)
 	if v, _ := m.now(); !v.Members.Fits(address) {
-		return base.NoEffect(errors.New(checkLength(address)))
+		return base.NoEffect(errors.New(kernel.CheckLength(address)))
 	}
 	return nil
 }
 
 // usable returns the address as it goes into the log, or an error that calls its member `who`.
 func (h *Host) usable(who, address string) (string, error) {
-	address = h.cfg.trimmed(address)
-	problem := h.cfg.checkAddress(address)
-	if problem == "" && h.cfg.hasNoPort(address) {
+	address = h.cfg.Trimmed(address)
+	problem := h.cfg.CheckAddress(address)
+	if problem == "" && h.cfg.HasNoPort(address) {
 		problem = fmt.Sprintf("other members cannot reach %s at %s: choose a port other than 0", who, address)
 	}
 	if problem != "" {

@@ -109,7 +109,7 @@ func (h *Host) awaitID(ctx context.Context, stop <-chan struct{}, address string
 			fitAt = time.Now()
 			why = fmt.Sprintf("the host at %s is still member %d: stop it, "+
 				"and start the new member with an empty data directory", address, former)
-		case there.Address == address || !h.cfg.isDialable(there.Address):
+		case there.Address == address || !h.cfg.IsDialable(there.Address):
 			return there.ID, nil
 		default:
 			why = fmt.Sprintf("%s leads to a host with the address %s in its Config: if that is the new member, "+

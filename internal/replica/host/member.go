@@ -11,6 +11,9 @@ import (
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/kernel"
+	"github.com/raft/raft/internal/replica/runner"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftlog"
 )
 
@@ -21,8 +24,8 @@ const MaxCalls = 8192
 type Member struct {
 	host   *Host
 	group  *engine.Group
-	worker *Worker
-	runner *Runner
+	worker *kernel.Worker
+	runner *runner.Runner
 	// configured are the members that the program has named.
 	configured map[uint64]string
 	joins      bool // Config.Join or Group.Join
@@ -35,7 +38,7 @@ type Member struct {
 	// restoring counts the calls of Restore that have checked their input.
 	restoring atomic.Int32
 	// pulse wakes the calls that may give up. whyFull is the function of ReportFull, or nil.
-	pulse   pulse
+	pulse   notify.Pulse
 	whyFull atomic.Pointer[func() error]
 	wasFull atomic.Bool // its last result was an error
 	// The mutex of the host guards view, changed and leading.
@@ -58,9 +61,9 @@ func (m *Member) finish() {
 	m.runner.StopFetch()
 	slow := time.AfterFunc(slowEnd, func() {
 		m.group.Logger().Warn("this member has stopped, but its state machine is still in use: if this persists, kill the process",
-			"machine", cmp.Or(m.runner.activity(), "is in Sync, is writing a snapshot, or is being read"))
+			"machine", cmp.Or(m.runner.Activity(), "is in Sync, is writing a snapshot, or is being read"))
 	})
-	m.runner.wait()
+	m.runner.Wait()
 	m.runner.Finish(m.err)
 	slow.Stop()
 	written := make(chan struct{})
@@ -108,7 +111,7 @@ func (m *Member) explain() string { return m.explainCall(engine.CallCommand) }
 // explainCall returns why a call of this kind takes long.
 func (m *Member) explainCall(kind engine.CallKind) string {
 	answer := make(chan string, 1)
-	if asked := m.worker.Event(func(*engine.Engine) { answer <- m.group.Explain(kind, m.host.cfg.Tick, m.runner.activity()) }); asked {
+	if asked := m.worker.Event(func(*engine.Engine) { answer <- m.group.Explain(kind, m.host.cfg.Tick, m.runner.Activity()) }); asked {
 		select {
 		case why := <-answer:
 			return why
@@ -194,7 +197,7 @@ func (m *Member) Read(ctx context.Context, c *engine.Call, f func()) error {
 	locked := !c.WantsLock.Swap(false)
 	switch {
 	case locked && err == nil:
-		err = m.runner.seeLocked(ctx, forProgram, f)
+		err = m.runner.SeeLocked(ctx, runner.ForProgram, f)
 		if _, damaged := err.(*engine.Corruption); damaged {
 			err = m.See(ctx, f)
 		}
@@ -206,40 +209,12 @@ func (m *Member) Read(ctx context.Context, c *engine.Call, f func()) error {
 	return err
 }
 
-// viewer says who sees a state. An operator may see one from which the program gets no answers.
-type viewer bool
-
-// The viewers.
-const forProgram, forOperator viewer = true, false
-
 // seeIntact is like See, but does not wait for a repair.
-func (m *Member) seeIntact(ctx context.Context, who viewer, f func()) error {
+func (m *Member) seeIntact(ctx context.Context, who runner.Viewer, f func()) error {
 	if err := m.lockState(ctx); err != nil {
 		return err
 	}
-	return m.runner.seeLocked(ctx, who, f)
-}
-
-// RLockBefore takes the state lock for reading. It returns false if ctx ends, or the next pulse comes, before that.
-func (r *Runner) RLockBefore(ctx context.Context, p *pulse) bool { return r.gate.rLockBefore(ctx, p) }
-
-// RUnlock undoes RLockBefore.
-func (r *Runner) RUnlock() { r.gate.rUnlock() }
-
-// seeLocked calls f, unless the state gives the viewer no answers. It releases the read lock, which the caller has.
-func (r *Runner) seeLocked(ctx context.Context, who viewer, f func()) error {
-	defer r.gate.rUnlock()
-	if err := r.Corruption(); err != nil {
-		return err
-	}
-	if r.readErr != nil {
-		return r.readErr
-	}
-	if err := r.group.Refusal(ctx, r.Index()); err != nil && who == forProgram {
-		return err
-	}
-	f()
-	return nil
+	return m.runner.SeeLocked(ctx, who, f)
 }
 
 // Refusal implements replica.Member.Refusal.
@@ -255,7 +230,7 @@ func (m *Member) Wait(ctx context.Context, read func(func()) error, until func()
 	check := func() {
 		next = nil
 		if !until() {
-			next = m.runner.nextChange()
+			next = m.runner.NextChange()
 		}
 	}
 	// Each later state was reached after the call began, so it needs no further round of messages.
@@ -355,3 +330,23 @@ func (m *Member) Done() <-chan struct{} { return m.done }
 
 // Err returns why the group has ended. Call it only after Ended is closed.
 func (m *Member) Err() error { return m.err }
+
+// See calls f, unless the state machine has failed, the member has ended or refuses answers, or ctx ends while the
+// machine is being changed or repaired. No command is applied while f runs.
+func (m *Member) See(ctx context.Context, f func()) error {
+	for {
+		if repaired := m.runner.Repaired(); repaired != nil {
+			select {
+			case <-repaired:
+			case <-m.ended:
+				return m.err
+			case <-ctx.Done():
+				return &waitError{cause: m.whyEnded(ctx), why: m.explain()}
+			}
+		}
+		err := m.seeIntact(ctx, runner.ForProgram, f)
+		if _, damaged := err.(*engine.Corruption); !damaged {
+			return err
+		}
+	}
+}

@@ -15,13 +15,14 @@ import (
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/replica/restore"
+	"github.com/raft/raft/internal/replica/runner"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/internal/sys/oserr"
 )
 
 // Restore implements replica.Member.Restore.
-func (m *Member) Restore(ctx context.Context, r io.Reader, scratch AnyMachine) error {
+func (m *Member) Restore(ctx context.Context, r io.Reader, scratch runner.AnyMachine) error {
 	var took time.Duration
 	spool, remove, err := m.newSpool()
 	if err == nil {
@@ -78,10 +79,10 @@ func (m *Member) newSpool() (_ *snapshot.Spool, remove func(), _ error) {
 
 // checkBackup copies the state in a backup to the spool, and lets the scratch machine restore it. It returns how long
 // the machine has taken.
-func (m *Member) checkBackup(ctx context.Context, r io.Reader, spool *snapshot.Spool, scratch AnyMachine) (time.Duration, error) {
+func (m *Member) checkBackup(ctx context.Context, r io.Reader, spool *snapshot.Spool, scratch runner.AnyMachine) (time.Duration, error) {
 	watch := func(r io.Reader, what string, total int64) io.Reader {
 		progress := m.newProgress(what, total)
-		return io.TeeReader(r, writerFunc(func(b []byte) (int, error) {
+		return io.TeeReader(r, runner.WriterFunc(func(b []byte) (int, error) {
 			if err := m.whyStopped(ctx); err != nil {
 				return 0, err
 			}
@@ -104,7 +105,7 @@ func (m *Member) checkBackup(ctx context.Context, r io.Reader, spool *snapshot.S
 	}
 	began := time.Now()
 	state := bufio.NewReaderSize(watch(spool.Open(), "checking a backup", spool.Size()), 64<<10)
-	err = replaceState(scratch, max(1, cmp.Or(about, &snapshot.Backup{}).Index), 0, func() error { return private.Wrap(scratch.Restore(state)) })
+	err = runner.ReplaceState(scratch, max(1, cmp.Or(about, &snapshot.Backup{}).Index), 0, func() error { return private.Wrap(scratch.Restore(state)) })
 	err = private.Reveal(err) // the caller owns both the input and this machine
 	switch {
 	case err == nil || m.whyStopped(ctx) != nil:

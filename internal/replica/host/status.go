@@ -10,24 +10,18 @@ import (
 
 	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/kernel"
 	"github.com/raft/raft/internal/replica/phrase"
 	"github.com/raft/raft/internal/replica/private"
 )
 
-// GroupStatus has the fields of replica.GroupStatus, which describes them.
-type GroupStatus struct {
-	Group   uint64
-	Stopped string
-	Status  engine.Status
-}
-
 // Status returns the status of all groups that run or have data on this host, by ascending number.
-func (h *Host) Status() []GroupStatus {
-	all, _ := ask(h, func(e *engine.Engine, g *engine.Group) GroupStatus {
+func (h *Host) Status() []engine.GroupStatus {
+	all, _ := ask(h, func(e *engine.Engine, g *engine.Group) engine.GroupStatus {
 		if err := g.Outline().Err; err != nil {
 			return h.stoppedStatus(g.ID(), err)
 		}
-		return GroupStatus{Group: g.ID(), Status: e.Status(g)}
+		return engine.GroupStatus{Group: g.ID(), Status: e.Status(g)}
 	})
 	asked := map[uint64]bool{}
 	for _, s := range all {
@@ -41,12 +35,12 @@ func (h *Host) Status() []GroupStatus {
 		}
 	}
 	h.mu.Unlock()
-	slices.SortFunc(all, func(a, b GroupStatus) int { return cmp.Compare(a.Group, b.Group) })
+	slices.SortFunc(all, func(a, b engine.GroupStatus) int { return cmp.Compare(a.Group, b.Group) })
 	return all
 }
 
-func (h *Host) stoppedStatus(group uint64, err error) GroupStatus {
-	return GroupStatus{Group: group, Stopped: whyStopped(err), Status: engine.Status{ID: h.cfg.ID, MachineError: private.In(err)}}
+func (h *Host) stoppedStatus(group uint64, err error) engine.GroupStatus {
+	return engine.GroupStatus{Group: group, Stopped: whyStopped(err), Status: engine.Status{ID: h.cfg.ID, MachineError: private.In(err)}}
 }
 
 // whyStopped describes why a group does not run, given the error that has ended it or kept it from
@@ -95,7 +89,7 @@ func ask[T any](h *Host, f func(*engine.Engine, *engine.Group) T) (answers []T, 
 	members := slices.Collect(maps.Values(h.groups))
 	ended = h.ended
 	h.mu.Unlock()
-	byWorker := map[*Worker][]*engine.Group{}
+	byWorker := map[*kernel.Worker][]*engine.Group{}
 	for _, m := range members {
 		byWorker[m.worker] = append(byWorker[m.worker], m.group)
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/kernel"
+	"github.com/raft/raft/internal/replica/runner"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -19,9 +21,9 @@ const mostReceived = 64
 
 // fetch begins to receive a snapshot file. If an earlier transfer to the same group still runs,
 // fetch stops it.
-func (h *Host) fetch(w *Worker, e engine.FetchSnapshot) {
+func (h *Host) fetch(w *kernel.Worker, e engine.FetchSnapshot) {
 	ctx, cancel := context.WithCancelCause(h.fetches.context(h.ctx))
-	r := RunnerOf(e.Group)
+	r := runner.Of(e.Group)
 	done := make(chan struct{})
 	former := r.BeginFetch(func() { cancel(nil) }, done)
 	r.Go(func() {
@@ -48,7 +50,7 @@ func (h *Host) fetch(w *Worker, e engine.FetchSnapshot) {
 			}
 			return conn, answer, nil
 		}
-		r.dropLeftovers()
+		r.DropLeftovers()
 		h.shrinkLog()
 		if e.Discard != nil {
 			r.Files().Discard(e.Discard)
@@ -66,7 +68,7 @@ func (h *Host) fetch(w *Worker, e engine.FetchSnapshot) {
 
 // lacksRoomFor reports whether the disk is known to be too full for a snapshot. A machine on disk may need as much
 // again for Restore.
-func (h *Host) lacksRoomFor(r *Runner, bytes int64) bool {
+func (h *Host) lacksRoomFor(r *runner.Runner, bytes int64) bool {
 	files, measurable := h.Identity().FS().(disk.Measurable)
 	if !measurable {
 		return false

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/runner"
 	"github.com/raft/raft/raftlog/memfs"
 )
 
@@ -20,7 +21,7 @@ func TestSnapshotTransferWaitsForTheOneItReplaces(t *testing.T) {
 		launch, g := openJoining(t, h)
 		synctest.Wait()
 		fs.Fault = func(memfs.Op) error { return io.ErrShortWrite }
-		r, before := RunnerOf(g), fs.Ops()
+		r, before := runner.Of(g), fs.Ops()
 		stopped, formerDone := false, make(chan struct{})
 		r.BeginFetch(func() { stopped = true }, formerDone)
 		h.fetch(launch.Worker, engine.FetchSnapshot{Group: g, From: 2, Info: &base.SnapshotInfo{Index: 9, Term: 3}})
@@ -28,7 +29,7 @@ func TestSnapshotTransferWaitsForTheOneItReplaces(t *testing.T) {
 		assert.True(t, stopped)
 		assert.Equal(t, before, fs.Ops())
 		close(formerDone)
-		r.wait()
+		r.Wait()
 		assert.Greater(t, fs.Ops(), before)
 		assert.Empty(t, h.receiving, "the next transfer may begin")
 	})

@@ -47,6 +47,7 @@ func (m *Membership) IsVoter(id uint64) bool {
 	return slices.Contains(m.Conf.GetVoters(), id) || slices.Contains(m.Conf.GetVotersOutgoing(), id)
 }
 
+// IsJoiner reports whether a member is among the Candidates.
 func (m *Membership) IsJoiner(id uint64) bool {
 	_, is := m.Candidates[id]
 	return is

@@ -3,7 +3,7 @@ package mutants
 // tableBootstrap are mutants of the rules by which a cluster begins only once.
 var tableBootstrap = []Mutant{
 	{
-		Number: "720", Name: "empty-directories-bootstrap", File: "internal/replica/host/kernel_groups.go",
+		Number: "720", Name: "empty-directories-bootstrap", File: "internal/replica/kernel/groups.go",
 		Change:   "Members with empty directories begin a cluster without a request, also if their volumes are not mounted.",
 		Expected: rules(OneHistory),
 		Old:      "NeedsRequest: !k.held && k.cfg.needsRequest(members)",
@@ -26,7 +26,7 @@ var tableBootstrap = []Mutant{
 		New:      "w.Requested, w.Unfit = a.isRequested(), a.unfit",
 	},
 	{
-		Number: "723", Name: "foreign-data-counts-as-empty", File: "internal/replica/host/config_dir.go",
+		Number: "723", Name: "foreign-data-counts-as-empty", File: "internal/replica/datadir/unfit.go",
 		Change:   "A cluster begins beside the data of another Raft library, and ignores it.",
 		Expected: rules(OneHistory),
 		Test:     "TestNoBootstrapBesideTheDataOfAnotherLibrary",
@@ -34,7 +34,7 @@ var tableBootstrap = []Mutant{
 		New:      "name := found.match(dir, pattern); false",
 	},
 	{
-		Number: "724", Name: "cluster-begins-in-a-tilde", File: "internal/replica/host/config_dir.go",
+		Number: "724", Name: "cluster-begins-in-a-tilde", File: "internal/replica/datadir/unfit.go",
 		Change:   "A cluster begins in a directory named ~, while its data is in the home directory.",
 		Expected: rules(OneHistory),
 		Test:     "TestNoBootstrapInADirectoryNamedTilde",
@@ -50,7 +50,7 @@ var tableBootstrap = []Mutant{
 		New:      "func (a *enrolment) whyUnfit() string {\n\tif a.group == 0 {\n\t\treturn \"\"\n\t}\n",
 	},
 	{
-		Number: "726", Name: "removed-waiting-group-counts-as-held", File: "internal/replica/host/bootstrap.go",
+		Number: "726", Name: "removed-waiting-group-counts-as-held", File: "internal/replica/datadir/placement.go",
 		Change:   "A host that has removed a group in which it never took part needs no request.",
 		Expected: rules(OneHistory),
 		Test:     "TestHostRemembersOnlyGroupsThatItHasHeld",

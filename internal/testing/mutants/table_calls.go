@@ -1,10 +1,10 @@
 package mutants
 
 const (
-	gateFile      = "internal/replica/host/gate.go"
-	snapshotsFile = "internal/replica/host/runner_snapshots.go"
+	gateFile      = "internal/replica/runner/gate.go"
+	snapshotsFile = "internal/replica/runner/snapshots.go"
 	// syncAfterFunction and syncBeforeFunction are the right and a wrong order in a job.
-	syncAfterFunction  = "			if err := j.writeTo(counted); err != nil {\n				return err\n			}\n			return r.sync(info)\n"
+	syncAfterFunction  = "			if err := j.WriteState(counted); err != nil {\n				return err\n			}\n			return r.sync(info)\n"
 	syncBeforeFunction = "			if err := r.sync(info); err != nil {\n				return err\n			}\n			return j.writeTo(counted)\n"
 )
 
@@ -27,7 +27,7 @@ var tableCalls = []Mutant{
 		New:      "return t.Strict()",
 	},
 	{
-		Number: "215", Name: "half-right-machine-runs", File: "internal/replica/host/machine.go",
+		Number: "215", Name: "half-right-machine-runs", File: "internal/replica/runner/machine.go",
 		Change:   "A machine without Sync counts as one in memory, and applies all commands again after a restart.",
 		Expected: rules(AppliedOnce),
 		Test:     "TestOpenRefusesAHalfRightMachine",
@@ -54,7 +54,7 @@ var tableCalls = []Mutant{
 		Old:      "		release(j.write, why)\n",
 	},
 	{
-		Number: "353", Name: "batch-without-commit", File: "internal/replica/host/runner.go",
+		Number: "353", Name: "batch-without-commit", File: "internal/replica/runner/runner.go",
 		Change:   "A batch that ends in a snapshot is not committed before Snapshot is called.",
 		Expected: rules(TableOfCalls),
 		Old:      "r.disk == nil || e.Index <= r.diskIndex {",

@@ -11,15 +11,15 @@ var tableDivergence = []Mutant{
 		New:      `return false`,
 	},
 	{
-		Number: "730b", Name: "diverged-member-reads-locally", File: "internal/replica/host/member.go",
+		Number: "730b", Name: "diverged-member-reads-locally", File: "internal/replica/runner/reads.go",
 		Change:   "A diverged member answers the reads that need no leader.",
 		Test:     "TestDivergedMemberGivesNoAnswers",
 		Expected: rules(Linearizability),
-		Old:      `err != nil && who == forProgram {`,
-		New:      `err != nil && who == forProgram && false {`,
+		Old:      `err != nil && who == ForProgram {`,
+		New:      `err != nil && who == ForProgram && false {`,
 	},
 	{
-		Number: "730c", Name: "diverged-result-is-returned", File: "internal/replica/host/runner.go",
+		Number: "730c", Name: "diverged-result-is-returned", File: "internal/replica/runner/runner.go",
 		Change:   "A command that was proposed before the verdict returns its wrong result.",
 		Test:     "TestDivergedMemberWithholdsAResultInFlight",
 		Expected: rules(Linearizability),
@@ -91,7 +91,7 @@ var tableDivergence = []Mutant{
 		New:      `if false && f.Mark == Diverged && (`,
 	},
 	{
-		Number: "737", Name: "no-comparison-by-default", File: "internal/replica/host/kernel.go",
+		Number: "737", Name: "no-comparison-by-default", File: "internal/replica/kernel/kernel.go",
 		Change:   "Members with a Digester compare only on request.",
 		Test:     "TestMembersCompareDailyByDefault",
 		Expected: rules(Linearizability),

@@ -35,7 +35,7 @@ var tableGuards = []Mutant{
 		Test:     "TestHostKeepsWhatMayBeTheOnlyCopy",
 	},
 	{
-		Number: "744", Name: "recovery-beside-running-members", File: "internal/replica/host/recover_running.go",
+		Number: "744", Name: "recovery-beside-running-members", File: "internal/replica/offline/recover_running.go",
 		Change:   "A recovery finds no running member, and makes a second cluster.",
 		Expected: []string{Recovery},
 		Old:      "		return !listens\n",

@@ -35,7 +35,7 @@ var tableHostFetches = []Mutant{
 		New:      `if false {`,
 	},
 	{
-		Number: "516", Name: "fetches-without-limit", File: "internal/replica/host/kernel_fetches.go",
+		Number: "516", Name: "fetches-without-limit", File: "internal/replica/kernel/fetches.go",
 		Test:     "TestFetchPoolLimitsReads",
 		Change:   "Any number of reads run at the same time.",
 		Expected: rules(Progress),
@@ -43,7 +43,7 @@ var tableHostFetches = []Mutant{
 		New:      `true &&`,
 	},
 	{
-		Number: "517", Name: "fetched-bytes-without-limit", File: "internal/replica/host/kernel_fetches.go",
+		Number: "517", Name: "fetched-bytes-without-limit", File: "internal/replica/kernel/fetches.go",
 		Test:     "TestFetchPoolLimitsWaitingResults",
 		Change:   "Results pile up while a worker is busy.",
 		Expected: rules(Progress),
@@ -51,7 +51,7 @@ var tableHostFetches = []Mutant{
 		New:      `true`,
 	},
 	{
-		Number: "518", Name: "member-takes-all-readers", File: "internal/replica/host/kernel_fetches.go",
+		Number: "518", Name: "member-takes-all-readers", File: "internal/replica/kernel/fetches.go",
 		Test:     "TestFetchPoolGivesAMemberOnePlace",
 		Change:   "One member whose reads hang can take all places.",
 		Expected: rules(Progress),
@@ -59,15 +59,15 @@ var tableHostFetches = []Mutant{
 		New:      `true`,
 	},
 	{
-		Number: "519", Name: "ended-member-still-reads", File: "internal/replica/host/kernel_fetches.go",
+		Number: "519", Name: "ended-member-still-reads", File: "internal/replica/kernel/fetches.go",
 		Test:     "TestFetchPoolSkipsEndedMembers",
 		Change:   "The waiting reads of a member that has ended are still done.",
 		Expected: rules(Progress),
-		Old:      `f.runner.stopped() == nil`,
+		Old:      `f.runner.Stopped() == nil`,
 		New:      `true`,
 	},
 	{
-		Number: "520", Name: "reader-is-never-freed", File: "internal/replica/host/kernel_fetches.go",
+		Number: "520", Name: "reader-is-never-freed", File: "internal/replica/kernel/fetches.go",
 		Test:     "TestFetchPoolLimitsReads",
 		Change:   "A read keeps its place for ever, so later followers never catch up.",
 		Expected: rules(Progress),

@@ -144,7 +144,7 @@ var tableIdentity = []Mutant{
 		New:      "case true:\n\t\treturn nil\n\tcase f.size < f.mark.size:",
 	},
 	{
-		Number: "68c", Name: "machine-ahead-of-the-log", File: "internal/replica/host/kernel_groups.go",
+		Number: "68c", Name: "machine-ahead-of-the-log", File: "internal/replica/runner/open.go",
 		Change:   "A machine on disk may have applied more than the log holds. It then skips new commands.",
 		Expected: rules(OneHistory),
 		Old:      `} else if applied > last {`,

@@ -120,7 +120,7 @@ var tableLife = []Mutant{
 		New:      `false`,
 	},
 	{
-		Number: "509a", Name: "rescue-keeps-a-snapshot", File: "internal/replica/host/recover_before.go",
+		Number: "509a", Name: "rescue-keeps-a-snapshot", File: "internal/replica/offline/recover_before.go",
 		Test:     "TestRecoverBeforeRefusesAStateThatIncludesTheIndex",
 		Change:   "RecoverBefore drops commands that a snapshot includes.",
 		Expected: rules(AppliedOnce, Recovery),
@@ -128,7 +128,7 @@ var tableLife = []Mutant{
 		New:      `case false:`,
 	},
 	{
-		Number: "509b", Name: "rescue-keeps-a-database", File: "internal/replica/host/recover_before.go",
+		Number: "509b", Name: "rescue-keeps-a-database", File: "internal/replica/datadir/dropped.go",
 		Change:   "A member starts although its database has the dropped commands.",
 		Expected: rules(AppliedOnce),
 		Old:      `stored == term && applied >= first`,

@@ -10,14 +10,14 @@ var tableLosses = []Mutant{
 		New:      "		if !e.hasCompared(id) && false {",
 	},
 	{
-		Number: "210b", Name: "auditor-forgets-at-a-restart", File: "internal/replica/host/auditor.go",
+		Number: "210b", Name: "auditor-forgets-at-a-restart", File: "internal/replica/datadir/auditor.go",
 		Change:   "A host does not read what it has heard of the others in earlier runs.",
 		Expected: rules(Recovery, OneHistory),
 		Old:      "	w.decode(data)\n",
 		New:      "	w.decode(data[:0])\n",
 	},
 	{
-		Number: "210c", Name: "loss-is-not-stored", File: "internal/replica/host/losses.go",
+		Number: "210c", Name: "loss-is-not-stored", File: "internal/replica/datadir/losses.go",
 		Change:   "A member that has ended on an older copy starts again.",
 		Expected: rules(OneHistory),
 		Old:      "r.Older, r.Recovered = e.Why.Error(), nil",

@@ -144,7 +144,7 @@ var tablePrograms = []Mutant{
 		New:      `replayed := false`,
 	},
 	{
-		Number: "227b", Name: "digest-is-taken-late", File: "internal/replica/host/runner_snapshots.go",
+		Number: "227b", Name: "digest-is-taken-late", File: "internal/replica/runner/snapshots.go",
 		Change:   "The state is copied for a digest while further commands are applied.",
 		Expected: rules(NoFalseAlarm),
 		Old:      "	err := r.copyState(j, source)\n	r.spawn(func() {\n",
@@ -165,7 +165,7 @@ var tablePrograms = []Mutant{
 		New:      `false {`,
 	},
 	{
-		Number: "229", Name: "position-of-the-task", File: "internal/replica/host/runner.go",
+		Number: "229", Name: "position-of-the-task", File: "internal/replica/runner/runner.go",
 		Change:   "At gets the term of the last entry that is applied together with a command.",
 		Expected: rules(SingleCopy),
 		Old:      `r.machine.At(e.Index, e.Term)`,

@@ -11,7 +11,7 @@ var tableRepair = []Mutant{
 		Also:     []Replacement{{"internal/replica/engine/repairing.go", "w.file.Index != g.applying.index", "w.file.Index > g.applying.index"}},
 	},
 	{
-		Number: "211b", Name: "damage-is-forgotten", File: "internal/replica/host/runner_damage.go",
+		Number: "211b", Name: "damage-is-forgotten", File: "internal/replica/runner/corruption.go",
 		Change:   "A member does not store its damage, and serves that state after a restart.",
 		Expected: rules(SingleCopy),
 		Test:     "TestMendEndsALoneMember",
@@ -19,7 +19,7 @@ var tableRepair = []Mutant{
 		New:      "	if d.stored || true {",
 	},
 	{
-		Number: "211c", Name: "found-damage-is-ignored", File: "internal/replica/host/runner_damage.go",
+		Number: "211c", Name: "found-damage-is-ignored", File: "internal/replica/runner/corruption.go",
 		Change:   "Damage that Sync or Snapshot has found does not count, so the member goes on with that state.",
 		Expected: rules(SingleCopy),
 		Test:     "TestMendAfterEachKindOfDamage",
@@ -27,7 +27,7 @@ var tableRepair = []Mutant{
 		New:      "		_ = err\n",
 	},
 	{
-		Number: "211d", Name: "damage-ends-before-the-sync", File: "internal/replica/host/runner_repair.go",
+		Number: "211d", Name: "damage-ends-before-the-sync", File: "internal/replica/runner/repair.go",
 		Change:   "A member forgets its damage before the good state is durable. A power failure brings the damage back.",
 		Expected: rules(SingleCopy),
 		Test:     "TestMendIsDurableBeforeTheMemberServes",
@@ -43,7 +43,7 @@ var tableRepair = []Mutant{
 		New:      " || false",
 	},
 	{
-		Number: "213a", Name: "unrestored-snapshot-is-given-up", File: "internal/replica/host/runner_repair.go",
+		Number: "213a", Name: "unrestored-snapshot-is-given-up", File: "internal/replica/runner/repair.go",
 		Change:   "A repair whose Restore lacks disk space gives up its snapshot, which may be the last intact copy.",
 		Expected: rules(Recovery),
 		Test:     "TestMendKeepsItsSnapshotUntilItIsRestored",
@@ -51,7 +51,7 @@ var tableRepair = []Mutant{
 		New:      "		d.leftovers = []string{r.files.Name(info.Index, info.Term)}\n",
 	},
 	{
-		Number: "213b", Name: "rejected-snapshot-is-given-up", File: "internal/replica/host/runner_repair.go",
+		Number: "213b", Name: "rejected-snapshot-is-given-up", File: "internal/replica/runner/repair.go",
 		Change:   "If Restore reports corruption, the member deletes that snapshot before it has another one.",
 		Expected: rules(Recovery),
 		Test:     "TestMendKeepsItsSnapshotUntilItIsRestored",
@@ -59,15 +59,15 @@ var tableRepair = []Mutant{
 		New:      "		d.leftovers = []string{r.files.Name(info.Index, info.Term)}\n",
 	},
 	{
-		Number: "213c", Name: "restart-forgets-the-received-snapshot", File: "internal/replica/host/kernel_output.go",
+		Number: "213c", Name: "restart-forgets-the-received-snapshot", File: "internal/replica/kernel/output.go",
 		Change:   "After a restart, a damaged member takes the snapshot that it has received for one of its own.",
 		Expected: rules(Recovery),
 		Test:     "TestMendFindsItsSnapshotAfterARestart",
-		Old:      "		r.markGood(info)\n",
+		Old:      "		r.MarkGood(info)\n",
 		New:      "",
 	},
 	{
-		Number: "213d", Name: "intact-snapshot-makes-way-for-a-transfer", File: "internal/replica/host/kernel_damage.go",
+		Number: "213d", Name: "intact-snapshot-makes-way-for-a-transfer", File: "internal/replica/runner/open.go",
 		Change:   "A damaged member deletes its intact snapshots before it has another one.",
 		Expected: rules(Recovery),
 		Test:     "TestTransferDeletesOnlyCorruptFilesBeforeItEnds",
@@ -75,7 +75,7 @@ var tableRepair = []Mutant{
 		New:      `func() []string { all, _ := r.files.List(".snap"); return all }()`,
 	},
 	{
-		Number: "213e", Name: "late-restore-skips-the-discarded-commands", File: "internal/replica/host/runner_repair.go",
+		Number: "213e", Name: "late-restore-skips-the-discarded-commands", File: "internal/replica/runner/repair.go",
 		Change:   "A member that restores its snapshot at a later attempt does not apply the commands that it has discarded since.",
 		Expected: rules(SingleCopy, Linearizability),
 		Test:     "TestMendThatLacksDiskSpaceRepeatsOnlyTheRestore",
@@ -83,7 +83,7 @@ var tableRepair = []Mutant{
 		New:      "next := info.Index + 1; false;",
 	},
 	{
-		Number: "214a", Name: "failed-sync-is-forgotten", File: "internal/replica/host/runner_syncs.go",
+		Number: "214a", Name: "failed-sync-is-forgotten", File: "internal/replica/runner/syncs.go",
 		Change:   "After a failed Sync, the next one that succeeds lets the log be compacted.",
 		Expected: rules(Recovery),
 		Test:     "TestFailedWriteOfTheMachineLosesNoCommand",
@@ -91,7 +91,7 @@ var tableRepair = []Mutant{
 		New:      `if true || isLoss(err) ||`,
 	},
 	{
-		Number: "214b", Name: "restart-forgets-a-failed-sync", File: "internal/replica/host/runner_syncs.go",
+		Number: "214b", Name: "restart-forgets-a-failed-sync", File: "internal/replica/runner/syncs.go",
 		Change:   "A new process trusts files whose Sync has failed, although only the cache holds their data.",
 		Expected: rules(Recovery),
 		Test:     "TestFailedWriteOfTheMachineLosesNoCommand",
@@ -99,7 +99,7 @@ var tableRepair = []Mutant{
 		New:      `if false {`,
 	},
 	{
-		Number: "214c", Name: "start-keeps-unsynced-files", File: "internal/replica/host/kernel_groups.go",
+		Number: "214c", Name: "start-keeps-unsynced-files", File: "internal/replica/runner/open.go",
 		Change:   "After a failed Sync, a start goes on with the files of the machine, although it has a whole snapshot.",
 		Expected: rules(SingleCopy),
 		Test:     "TestFailedWriteOfTheMachineLosesNoCommand",
@@ -107,7 +107,7 @@ var tableRepair = []Mutant{
 		New:      `if (!rewrites || true) && (`,
 	},
 	{
-		Number: "214d", Name: "failed-commit-is-forgotten", File: "internal/replica/host/runner.go",
+		Number: "214d", Name: "failed-commit-is-forgotten", File: "internal/replica/runner/runner.go",
 		Change:   "After an fsync has failed in Commit, the next process trusts the files.",
 		Expected: rules(Recovery),
 		Test:     "TestFailedWriteOfTheMachineLosesNoCommand",
@@ -115,7 +115,7 @@ var tableRepair = []Mutant{
 		New:      `r.noteLoss(err)`,
 	},
 	{
-		Number: "214e", Name: "lost-snapshot-revives-unsynced-files", File: "internal/replica/host/kernel_damage.go",
+		Number: "214e", Name: "lost-snapshot-revives-unsynced-files", File: "internal/replica/runner/open.go",
 		Change:   "After a failed Sync, a start that has lost the whole snapshot goes on with the files of the machine.",
 		Expected: rules(SingleCopy),
 		Test:     "TestFailedSyncAndALostSnapshotLoseNoCommand",
@@ -123,12 +123,12 @@ var tableRepair = []Mutant{
 		New:      `if false {`,
 	},
 	{
-		Number: "214f", Name: "sync-hides-the-dropped-data", File: "internal/replica/host/runner_snapshots.go",
+		Number: "214f", Name: "sync-hides-the-dropped-data", File: "internal/replica/runner/snapshots.go",
 		Test:     "TestFailedSyncIsNotHiddenBeforeItsSnapshotIsWritten",
 		Change:   "After a failed Sync, the next one succeeds before the whole state is written. Then no copy has the dropped commits.",
 		Expected: rules(OneHistory, Recovery),
-		Old:      `if err := j.writeTo(counted); err != nil {`,
-		New:      `if err := cmp.Or(r.sync(info), j.writeTo(counted)); err != nil {`,
+		Old:      `if err := j.WriteState(counted); err != nil {`,
+		New:      `if err := cmp.Or(r.sync(info), j.WriteState(counted)); err != nil {`,
 	},
 	{
 		Number: "212a", Name: "damaged-majority-keeps-its-limit", File: "internal/replica/engine/repairing.go",

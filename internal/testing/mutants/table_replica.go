@@ -3,7 +3,7 @@ package mutants
 // tableReplica are mutants with faults in packages replica and raftlog.
 var tableReplica = []Mutant{
 	{
-		Number: "35", Name: "replays-what-is-on-disk", File: "internal/replica/host/runner.go",
+		Number: "35", Name: "replays-what-is-on-disk", File: "internal/replica/runner/runner.go",
 		Change:   "After a restart, a machine that keeps its state on disk gets the whole log. Entries are applied twice.",
 		Expected: rules(SingleCopy),
 		Old:      `wire.IsCommand(e) && e.Index > r.diskIndex {`,
@@ -24,7 +24,7 @@ var tableReplica = []Mutant{
 		New:      "	_ = sync\n",
 	},
 	{
-		Number: "38", Name: "snapshot-without-its-last-entries", File: "internal/replica/host/runner.go",
+		Number: "38", Name: "snapshot-without-its-last-entries", File: "internal/replica/runner/runner.go",
 		Change:   "A snapshot is taken before the last entries are applied that it should contain.",
 		Expected: rules(SingleCopy),
 		Old:      "	if len(t.Entries) > 0 {\n		if err := r.applyInBatches(t)",
@@ -38,7 +38,7 @@ var tableReplica = []Mutant{
 		New:      "		if n <= first && n < newest {\n",
 	},
 	{
-		Number: "40", Name: "log-cut-before-the-machine-is-durable", File: "internal/replica/host/runner_syncs.go",
+		Number: "40", Name: "log-cut-before-the-machine-is-durable", File: "internal/replica/runner/syncs.go",
 		Change:   "The log is compacted without a Sync of the machine. A power failure loses the machine's last commits.",
 		Expected: rules(Recovery),
 		Old:      `return r.noteFailedWrite(call("Sync", r.disk.Sync))`,
@@ -187,7 +187,7 @@ var tableReplica = []Mutant{
 		New:      "	for _, g := range e.order {\n		if g.writes.writingMark != 0 && !slices.ContainsFunc(b.acks, func(a ack) bool { return a.g == g }) {\n			g.writes.durable(&g.node, g.writes.writingMark, 0, e.now)\n			e.touch(g)\n		}\n	}\n	for _, a := range b.acks {\n",
 	},
 	{
-		Number: "59a", Name: "removed-group-starts-again", File: "internal/replica/host/removed.go",
+		Number: "59a", Name: "removed-group-starts-again", File: "internal/replica/datadir/removed.go",
 		Change: "After a restart, a host does not know which groups were removed from it. Such a group can start again, and vote " +
 			"as if it were new.",
 		Expected: rules(Recovery),
@@ -216,7 +216,7 @@ var tableReplica = []Mutant{
 		New:      ``,
 	},
 	{
-		Number: "61", Name: "frames-go-to-another-worker", File: "internal/replica/host/kernel_network.go",
+		Number: "61", Name: "frames-go-to-another-worker", File: "internal/replica/kernel/network.go",
 		Change:   "With several workers on a host, a group's frames go to another worker than the one that runs the group.",
 		Expected: rules(Recovery),
 		Old:      `return workerOf(f.Group, workers) == worker ||`,

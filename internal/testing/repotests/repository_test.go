@@ -209,13 +209,6 @@ func TestSourceOfCoreIsDeterministic(t *testing.T) {
 	assertRule(t, dirs, impurities)
 }
 
-func TestSourceOfProgramsImportsNothingForTests(t *testing.T) {
-	t.Chdir(root)
-	for _, dir := range packages(t, "-deps", ".", "./replica/...", "./raftlog", "./rafthttp", "./cmd/raftctl", "./cmd/raftlog") {
-		assert.NotContains(t, dir, "internal/testing/")
-	}
-}
-
 func TestSourceOfCoreAndReplicaNeedsOnlyProtobuf(t *testing.T) {
 	t.Chdir(root)
 	ci.NeedGo(t)

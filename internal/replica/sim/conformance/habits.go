@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/runner"
 	"github.com/raft/raft/replica"
 )
 
@@ -64,7 +64,7 @@ func Implements[C, M any](create func(dir string) M, dir string) (persistent, cl
 	if isInterface && closes {
 		_ = closer.Close() // its files are not used again
 	}
-	return persistent, closes, host.CheckMethods[C](sample, host.ExtrasOf[replica.Position, replica.DigestWriter])
+	return persistent, closes, runner.CheckMethods[C](sample, runner.ExtrasOf[replica.Position, replica.DigestWriter])
 }
 
 // study finds out the habits of the machine, by using it once in every way.

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/runner"
 	"github.com/raft/raft/internal/replica/sim/replicasim"
 	"github.com/raft/raft/internal/replica/sim/simhost"
 )
@@ -63,17 +63,17 @@ func (t *Test) avoidWaiting() {
 type (
 	eagerMachines struct{ replicasim.Machines }
 	eagerCopy     struct{ replicasim.Copy }
-	eagerMachine  struct{ host.AnyMachine }
+	eagerMachine  struct{ runner.AnyMachine }
 )
 
 func (m eagerMachines) Copy(dir string) replicasim.Copy { return eagerCopy{m.Machines.Copy(dir)} }
 
-func (c eagerCopy) Hosted() host.AnyMachine {
+func (c eagerCopy) Hosted() runner.AnyMachine {
 	return eagerMachine{c.Copy.Hosted()}
 }
 
 func (m eagerMachine) Snapshot() (func(io.Writer) error, error) {
-	return replicasim.Eagerly(host.TakeSnapshot(m.AnyMachine))
+	return replicasim.Eagerly(runner.TakeSnapshot(m.AnyMachine))
 }
 
 // written takes the results of Snapshot, and returns the bytes.

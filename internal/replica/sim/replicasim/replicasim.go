@@ -5,12 +5,12 @@ import (
 	"bytes"
 	"io"
 
-	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/runner"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/replica"
 )
 
-var findExtras = host.ExtrasOf[replica.Position, replica.DigestWriter]
+var findExtras = runner.ExtrasOf[replica.Position, replica.DigestWriter]
 
 // Machines creates copies of a state machine.
 type Machines interface {
@@ -36,7 +36,7 @@ type Copy interface {
 	Close()
 
 	// Hosted returns the machine for a member. Then the member applies the commands.
-	Hosted() host.AnyMachine
+	Hosted() runner.AnyMachine
 	// NewResult returns a pointer to a new result.
 	NewResult() any
 	// Value returns the result behind such a pointer.
@@ -45,9 +45,9 @@ type Copy interface {
 
 // New returns the copies that `create` makes. The error matches ErrConfig if the commands
 // cannot be encoded.
-func New[M host.Machine[C, R], C, R any](create func(dir string) M) (Machines, error) {
+func New[M runner.Machine[C, R], C, R any](create func(dir string) M) (Machines, error) {
 	var none M
-	typed, err := host.NewTyped[M, C, R](none, findExtras)
+	typed, err := runner.NewTyped[M, C, R](none, findExtras)
 	if err != nil {
 		return nil, err
 	}
@@ -67,9 +67,9 @@ func Eagerly(write func(io.Writer) error, err error) (func(io.Writer) error, err
 	return func(w io.Writer) error { _, err := w.Write(file.Bytes()); return err }, nil
 }
 
-type machines[M host.Machine[C, R], C, R any] struct {
+type machines[M runner.Machine[C, R], C, R any] struct {
 	create func(dir string) M
-	typed  host.Typed[M, C, R] // without a machine
+	typed  runner.Typed[M, C, R] // without a machine
 }
 
 func (s *machines[M, C, R]) Copy(dir string) Copy {
@@ -84,8 +84,8 @@ func (s *machines[M, C, R]) Encode(command any) ([]byte, error) {
 	return data[wire.TagSize:], nil
 }
 
-type machineCopy[M host.Machine[C, R], C, R any] struct {
-	typed   host.Typed[M, C, R]
+type machineCopy[M runner.Machine[C, R], C, R any] struct {
+	typed   runner.Typed[M, C, R]
 	applied uint64
 }
 
@@ -104,7 +104,7 @@ func (c *machineCopy[M, C, R]) Apply(command []byte) (any, error) {
 }
 
 func (c *machineCopy[M, C, R]) Snapshot() (func(io.Writer) error, error) {
-	return host.TakeSnapshot(&c.typed)
+	return runner.TakeSnapshot(&c.typed)
 }
 
 func (c *machineCopy[M, C, R]) Restore(r io.Reader) error {
@@ -130,7 +130,7 @@ func (c *machineCopy[M, C, R]) Close() {
 
 func (c *machineCopy[M, C, R]) Machine() any { return c.typed.Machine }
 
-func (c *machineCopy[M, C, R]) Hosted() host.AnyMachine { return &c.typed }
+func (c *machineCopy[M, C, R]) Hosted() runner.AnyMachine { return &c.typed }
 
 func (c *machineCopy[M, C, R]) NewResult() any { return new(R) }
 

@@ -1,4 +1,4 @@
-// Package simhost drives a host.Kernel in steps that a simulator performs one at a time. It replaces the goroutines
+// Package simhost drives a kernel.Kernel in steps that a simulator performs one at a time. It replaces the goroutines
 // (driver.go), the connections (network.go), the log's writer (writer.go) and the waiting callers (calls.go) of a
 // real host. rafttest.Machine and "raftsim hosts" use it.
 //

@@ -2,11 +2,11 @@ package simhost
 
 import (
 	"github.com/raft/raft/internal/replica/engine"
-	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/kernel"
 	"github.com/raft/raft/internal/replica/private"
 )
 
-// driver is the host.Driver of a Host. It keeps slow work until the simulator asks for it.
+// driver is the kernel.Driver of a Host. It keeps slow work until the simulator asks for it.
 type driver struct{ *Host }
 
 func (d driver) Apply(_ int, tasks []engine.Task) {
@@ -22,9 +22,9 @@ func (d driver) Tidy(g *engine.Group, removeSnapshots func() error) {
 	m.tidy = append(m.tidy, tidyJob{drop: removeSnapshots})
 }
 
-func (d driver) FetchEntries(f *host.EntryFetch) { d.fetches = append(d.fetches, f) }
+func (d driver) FetchEntries(f *kernel.EntryFetch) { d.fetches = append(d.fetches, f) }
 
-func (d driver) Fetch(_ *host.Worker, e engine.FetchSnapshot) {
+func (d driver) Fetch(_ *kernel.Worker, e engine.FetchSnapshot) {
 	m := d.members[e.Group]
 	m.wanted, m.fetchStopped = &e, false
 }

@@ -11,9 +11,12 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/raft/raft/internal/replica/datadir"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/kernel"
 	"github.com/raft/raft/internal/replica/private"
+	"github.com/raft/raft/internal/replica/runner"
 	"github.com/raft/raft/internal/replica/sim/replicasim"
 	"github.com/raft/raft/raftlog"
 )
@@ -74,8 +77,8 @@ const tick = 50 * time.Millisecond
 type Host struct {
 	machines  replicasim.Machines
 	fs        raftlog.FS
-	kernel    *host.Kernel
-	workers   []*host.Worker
+	kernel    *kernel.Kernel
+	workers   []*kernel.Worker
 	network   *network
 	writer    writer
 	neighbour idleGroup
@@ -109,7 +112,7 @@ func (c *clock) tick() {
 
 // Open opens a host, like replica.NewHost and replica.Open do.
 func Open(machines replicasim.Machines, o Options) (*Host, error) {
-	k, err := host.OpenKernel(o.config(), host.KernelOptions{
+	k, err := kernel.Open(o.config(), kernel.Options{
 		Many: o.Many, DirID: o.DirID, DrawnID: o.ID, Run: o.Run,
 		MostFetching: 2, // so that even the few simulated groups must queue
 		Log:          raftlog.Options{FS: o.FS, ID: o.ID, Synchronous: true, FileSize: 64 << 10, CacheSize: o.cacheSize()},
@@ -144,8 +147,8 @@ func (o *Options) cacheSize() int64 {
 	return 4 << 10
 }
 
-func (o *Options) config() host.Config {
-	cfg := host.Config{
+func (o *Options) config() kernel.Config {
+	cfg := kernel.Config{
 		Dir: ".", Tick: tick, Priority: o.Priority, Version: o.Program, Quiesce: o.Rests, VerifyEvery: cmp.Or(time.Duration(o.VerifyTicks)*tick, -1), Logger: slog.New(slog.DiscardHandler),
 		// Dial is never called. It allows addresses of any form.
 		Dial: func(context.Context, string) (net.Conn, error) { return nil, errors.ErrUnsupported },
@@ -160,7 +163,7 @@ func (o *Options) config() host.Config {
 
 // Start starts a member of a group, like replica.Start. Each member has its own state machine.
 func (h *Host) Start(o MemberOptions) (*Member, error) {
-	launch, err := h.kernel.Claim(host.Group{ID: o.Group, Members: o.Members, Join: o.Join})
+	launch, err := h.kernel.Claim(kernel.Group{ID: o.Group, Members: o.Members, Join: o.Join})
 	if err != nil {
 		return nil, err
 	}
@@ -175,15 +178,15 @@ func (h *Host) Start(o MemberOptions) (*Member, error) {
 	if o.Now == nil {
 		m.observed.now = func() time.Duration { return 0 }
 	}
-	m.group, err = launch.Open(context.Background(), m.observed, host.LaunchOptions{
-		SnapshotBytes: o.SnapshotBytes, Random: o.Random, Jobs: &host.SimulatedJobs{Spawn: m.spawn, Await: m.await, Now: m.observed.now, Clock: m.observed.clock},
+	m.group, err = launch.Open(context.Background(), m.observed, kernel.LaunchOptions{
+		SnapshotBytes: o.SnapshotBytes, Random: o.Random, Jobs: &runner.SimulatedJobs{Spawn: m.spawn, Await: m.await, Now: m.observed.now, Clock: m.observed.clock},
 	})
 	if err != nil {
 		machine.Close()
 		launch.Release()
 		return nil, private.Reveal(err)
 	}
-	m.log, m.applied, m.runner = h.kernel.Log().Group(o.Group), m.group.Handed(), host.RunnerOf(m.group)
+	m.log, m.applied, m.runner = h.kernel.Log().Group(o.Group), m.group.Handed(), runner.Of(m.group)
 	if m.Damaged() {
 		m.observed.calls.Damage()
 	}
@@ -204,7 +207,7 @@ func (h *Host) Remove(group uint64) error {
 
 // Groups returns the numbers of the groups that have data on this host.
 func (h *Host) Groups() ([]uint64, error) {
-	groups := slices.DeleteFunc(h.kernel.Log().Groups(), func(id uint64) bool { return host.IsPage(id) || id == idleGroupID })
+	groups := slices.DeleteFunc(h.kernel.Log().Groups(), func(id uint64) bool { return datadir.IsPage(id) || id == idleGroupID })
 	names, err := h.fs.List("snapshots")
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
@@ -226,7 +229,7 @@ func (h *Host) Tick() {
 	h.stopping = slices.DeleteFunc(h.stopping, (*Member).tickStopping)
 	h.kernel.MeasureLoad(h.writer.statsAt(h.clock.ticks))
 	h.kernel.CheckRoom(h.clock.ticks)
-	if h.clock.ticks%host.AuditorTicks == 0 {
+	if h.clock.ticks%datadir.AuditorTicks == 0 {
 		h.kernel.SaveNotes(false)
 	}
 }
@@ -258,7 +261,7 @@ func (h *Host) stepWorkers() {
 }
 
 // EntryFetch is a leader's read of old entries.
-type EntryFetch = host.EntryFetch
+type EntryFetch = kernel.EntryFetch
 
 // TakeFetches returns the reads that have begun since the last call. Call Read and then Finish of each, at any
 // time before the host crashes.

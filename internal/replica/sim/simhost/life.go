@@ -1,6 +1,9 @@
 package simhost
 
-import "github.com/raft/raft/internal/replica/host"
+import (
+	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/offline"
+)
 
 // Token and Feed are behind replica.Token and replica.Member.Commands.
 type (
@@ -31,5 +34,5 @@ func (m *Member) FirstIndex() uint64 {
 
 // RecoverBefore is replica.RecoverGroupBefore, for a group that this host has not started.
 func (h *Host) RecoverBefore(group, index uint64) error {
-	return host.RecoverOpenGroupBefore(h.kernel.Identity(), h.kernel.Log(), group, index, !h.kernel.IsMany())
+	return offline.RecoverOpenGroupBefore(h.kernel.Identity(), h.kernel.Log(), group, index, !h.kernel.IsMany())
 }

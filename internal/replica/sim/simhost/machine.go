@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/runner"
 	"github.com/raft/raft/internal/replica/sim/calltable"
 	"github.com/raft/raft/internal/replica/sim/replicasim"
 	"github.com/raft/raft/internal/replica/wire"
@@ -19,7 +19,7 @@ import (
 // A slow function of the runner is performed at one moment. But its function of Snapshot and its Sync count as running
 // for all the simulated time since it was spawned, as they might on a goroutine.
 type observedMachine struct {
-	host.AnyMachine
+	runner.AnyMachine
 	ran   []executed
 	at    uint64 // the index of the last call of At
 	floor uint64 // the index of the state when it was last damaged
@@ -51,7 +51,7 @@ type executed struct {
 	result any
 }
 
-func observe(machine host.AnyMachine, newResult func() any, synced func()) *observedMachine {
+func observe(machine runner.AnyMachine, newResult func() any, synced func()) *observedMachine {
 	m := &observedMachine{AnyMachine: machine, newResult: newResult, synced: synced}
 	m.calls = calltable.New(machine.Persistent() != nil, m.misused)
 	return m
@@ -125,7 +125,7 @@ func (m *observedMachine) Digester() func() (func(io.Writer) error, error) {
 	}
 }
 
-func (m *observedMachine) Persistent() host.Persistent {
+func (m *observedMachine) Persistent() runner.Persistent {
 	if disk := m.AnyMachine.Persistent(); disk != nil {
 		return observedDisk{Persistent: disk, machine: m}
 	}
@@ -133,7 +133,7 @@ func (m *observedMachine) Persistent() host.Persistent {
 }
 
 type observedDisk struct {
-	host.Persistent
+	runner.Persistent
 	machine *observedMachine
 }
 

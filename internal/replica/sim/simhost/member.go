@@ -12,6 +12,8 @@ import (
 	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/kernel"
+	"github.com/raft/raft/internal/replica/runner"
 	"github.com/raft/raft/internal/replica/sim/replicasim"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/replica/wire"
@@ -99,10 +101,10 @@ type View struct {
 // Member is a member of one group on a Host.
 type Member struct {
 	machine  replicasim.Copy
-	runner   *host.Runner
+	runner   *runner.Runner
 	log      *raftlog.Group
 	host     *Host
-	worker   *host.Worker
+	worker   *kernel.Worker
 	group    *engine.Group
 	observed *observedMachine
 	fresh    host.Freshness

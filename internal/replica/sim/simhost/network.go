@@ -28,7 +28,7 @@ type Frames struct {
 // BulkLane is the Frames.Lane of commands.
 const BulkLane = int(wire.LaneBulk)
 
-// network is the host.Network and the transport.AddressBook of a Host.
+// network is the kernel.Network and the transport.AddressBook of a Host.
 type network struct {
 	cfg       transport.Config
 	clock     *clock

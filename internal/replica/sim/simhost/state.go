@@ -56,7 +56,7 @@ func (m *Member) Restore(state []byte, size int, id uint64) *Call {
 	return c
 }
 
-// stateSource is a host.StateSource with pieces of one size.
+// stateSource is a kernel.StateSource with pieces of one size.
 type stateSource struct {
 	state, rest []byte
 	size        int

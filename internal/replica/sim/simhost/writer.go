@@ -6,7 +6,7 @@ import (
 	"github.com/raft/raft/raftlog"
 )
 
-// writer is a host.LogWriter whose writes begin and end when the simulator says so. It treats all batches as urgent.
+// writer is a kernel.LogWriter whose writes begin and end when the simulator says so. It treats all batches as urgent.
 type writer struct {
 	// waiting are the batches for the next write. writing are those of the current write.
 	waiting, writing []pendingBatch

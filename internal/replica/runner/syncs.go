@@ -1,0 +1,164 @@
+package runner
+
+import (
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/raft/raft/internal/replica/base"
+	"github.com/raft/raft/internal/replica/datadir"
+	"github.com/raft/raft/internal/replica/engine"
+)
+
+// After a failed fsync, the system may drop the data, still return them from its cache, and let the next fsync succeed.
+// A restart of the process changes nothing about that. So once Sync or Commit has failed, the machine's files never
+// again stand in for the log, until Restore has written them anew:
+//
+//   - The mark markUnsynced remembers the failure.
+//   - Each snapshot holds the whole state, like that of a machine in memory. Only these let the log be compacted.
+//   - A start restores such a snapshot, and then removes the mark.
+//
+// Until another Sync succeeds, the files are no worse than after any crash: Applied names a commit that they wholly have.
+// Afterwards, it may lie beyond the dropped data. So Sync is called again only once the whole state is written, and
+// markResynced says so in advance. A start that finds that mark without such a snapshot treats the state as corrupt.
+//
+// The member goes on serving meanwhile, because a full disk may strike all members at once.
+
+// unsynced describes the failure after which the machine's files may lack commits.
+type unsynced struct {
+	cause error
+	// marked: markUnsynced is durable. resynced: so is markResynced.
+	marked, resynced atomic.Bool
+}
+
+// unsynced returns nil unless the machine's files may lack commits.
+func (r *Runner) unsynced() *unsynced {
+	if r.disk == nil {
+		return nil
+	}
+	return r.disk.unsynced.Load()
+}
+
+// readUnsynced learns at a start whether an earlier process has seen a failure.
+func (r *Runner) readUnsynced() error {
+	cause, err := r.marks.Read(datadir.MarkUnsynced)
+	if cause != nil && r.disk != nil {
+		u := &unsynced{cause: cause}
+		cause, err = r.marks.Read(datadir.MarkResynced)
+		u.resynced.Store(cause != nil)
+		r.disk.unsynced.Store(u)
+	}
+	return err
+}
+
+// noteFailedWrite is called with each result of Sync and Commit, and returns it. Damage has its own mark.
+func (r *Runner) noteFailedWrite(err error) error {
+	if err == nil || isLoss(err) || errors.Is(err, base.ErrSafeToRetry) {
+		return err
+	}
+	if first := r.disk.unsynced.CompareAndSwap(nil, &unsynced{cause: err}); first && r.event != nil {
+		r.event(func(e *engine.Engine) { e.SetUnsynced(r.group, true) })
+	}
+	_ = r.markUnsynced() // each snapshot and the member's end try again
+	return err
+}
+
+// markUnsynced makes any such failure durable.
+func (r *Runner) markUnsynced() error {
+	u := r.unsynced()
+	if u == nil || u.marked.Load() {
+		return nil
+	}
+	err := r.marks.Write(datadir.MarkUnsynced, u.cause)
+	u.marked.Store(err == nil)
+	return err
+}
+
+// forgetUnsynced is called when a restored state is durable.
+func (r *Runner) forgetUnsynced() error {
+	if r.unsynced() == nil {
+		return nil
+	}
+	r.unsynced().resynced.Store(false)
+	if err := errors.Join(r.marks.Clear(datadir.MarkResynced), r.marks.Clear(datadir.MarkUnsynced)); err != nil {
+		r.unsynced().marked.Store(false)
+		return err
+	}
+	r.disk.unsynced.Store(nil)
+	if r.event != nil {
+		r.event(func(e *engine.Engine) { e.SetUnsynced(r.group, false) })
+	}
+	return nil
+}
+
+// callSync calls Sync. After an earlier failure, its success proves nothing.
+func (r *Runner) callSync() error { return r.noteFailedWrite(call("Sync", r.disk.Sync)) }
+
+// syncFiles returns nil if the machine's files durably hold all earlier commits.
+func (r *Runner) syncFiles() error {
+	if r.unsynced() == nil {
+		if err := r.callSync(); err != nil {
+			return err
+		}
+	}
+	if u := r.unsynced(); u != nil { // a Commit beside that Sync may have got its error
+		return fmt.Errorf("replica: the state machine's files may lack commits, because of an earlier failure: %w", u.cause)
+	}
+	return nil
+}
+
+// sync returns nil if a restart needs no entries before a snapshot, once that has its name.
+func (r *Runner) sync(info *base.SnapshotInfo) error {
+	if err := r.Corruption(); err != nil || r.disk == nil {
+		return err
+	}
+	if info.Stateless {
+		return r.noteLoss(r.syncFiles())
+	}
+	if u := r.unsynced(); u != nil && !u.resynced.Load() {
+		return r.resync(u)
+	}
+	if err := r.noteLoss(r.callSync()); err != nil {
+		return err
+	}
+	return r.markUnsynced()
+}
+
+// resync calls Sync for the first time since a failure, or again while it keeps failing.
+func (r *Runner) resync(u *unsynced) error {
+	if err := r.markUnsynced(); err != nil {
+		return err
+	}
+	err := r.marks.Write(datadir.MarkResynced, u.cause)
+	if err == nil {
+		err = r.noteLoss(r.callSync())
+	}
+	if err != nil {
+		_ = r.marks.Clear(datadir.MarkResynced) // if it stays, a start errs on the safe side
+		return err
+	}
+	u.resynced.Store(true)
+	return nil
+}
+
+var errNoRewrite = base.AsDataLoss(fmt.Errorf("%w or missing, and the state machine's files may lack commits, because its "+
+	"Sync or Commit has failed (if you know that they are complete, delete replica.unsynced-* in the data directory)", base.ErrSnapshotCorrupt))
+
+// lacksRewrite reports whether the machine's files may hide dropped data, and no snapshot can replace them.
+func (r *Runner) lacksRewrite(usable []*base.SnapshotInfo) bool {
+	u := r.unsynced()
+	return u != nil && u.resynced.Load() && newestIfWhole(usable) == nil
+}
+
+// rewritten is called at a start, when the machine has restored a snapshot. It fails only if the state is damaged.
+func (r *Runner) rewritten() error {
+	if r.unsynced() == nil {
+		return nil
+	}
+	if err := r.callSync(); isLoss(err) {
+		return err
+	} else if err == nil {
+		_ = r.forgetUnsynced() // the next start tries again
+	}
+	return nil
+}
