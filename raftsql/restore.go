@@ -19,6 +19,7 @@ import (
 	"github.com/raft/raft/raftsql/internal/schema"
 	"github.com/raft/raft/raftsql/internal/turn"
 	"github.com/raft/raft/replica"
+	"github.com/raft/raft/replica/layer"
 	"github.com/raft/raft/replica/sqlitefile"
 )
 
@@ -57,7 +58,7 @@ func (db *DB) restore(ctx context.Context, r io.Reader) error {
 	write := func(w io.Writer) (err error) {
 		origin, err = sqlitefile.CopyOrigin(stoppable{ctx, io.MultiWriter(w, db.engine.NewProgress("reading the database file to restore"))}, r)
 		switch marked := errors.Is(err, sqlitefile.ErrDiverged); {
-		case marked && !replica.AllowsDiverged(ctx):
+		case marked && !layer.AllowsDiverged(ctx):
 			return fmt.Errorf("%w: %w: if you have checked that its state is the right one, restore it with "+
 				"raftctl restore --diverged, or with a context of replica.AllowDiverged", replica.ErrDiverged, err)
 		case err != nil && !marked:
@@ -164,7 +165,7 @@ func (db *DB) withLimit(ctx context.Context, f func(context.Context) error) erro
 	if _, limited := ctx.Deadline(); limited {
 		return f(ctx)
 	}
-	return db.engine.UnlessStuck(ctx, f)
+	return db.engine.Layer.UnlessStuck(ctx, f)
 }
 
 // check returns why a file cannot become the database. A file that has been a database of raftsql keeps its meaning, so

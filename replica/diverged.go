@@ -12,11 +12,3 @@ import (
 func AllowDiverged(ctx context.Context) context.Context {
 	return context.WithValue(ctx, engine.AllowDivergedKey{}, true)
 }
-
-// AllowsDiverged reports whether a context comes from [AllowDiverged]. It is for a storage layer such as raftsql, whose
-// backups have a format of their own.
-func AllowsDiverged(ctx context.Context) bool { return engine.AllowsDiverged(ctx) }
-
-// Refusal returns the error with which this member now refuses all reads and commands, such as [ErrDiverged], or nil.
-// A storage layer such as raftsql calls it before it uses its state outside a read. It is cheap, and never blocks.
-func (m *Member[M, C, R]) Refusal(ctx context.Context) error { return m.member.Refusal(ctx) }

@@ -24,6 +24,7 @@ import (
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
+	"github.com/raft/raft/replica/layer"
 )
 
 // audited is a machine with a Digest.
@@ -167,7 +168,7 @@ func TestDivergedMemberGivesNoAnswers(t *testing.T) {
 			"ReadLocal": func(ctx context.Context, m auditedMember) error { return m.ReadLocal(ctx, see) },
 			"ReadStale": func(ctx context.Context, m auditedMember) error { return m.ReadStale(ctx, time.Hour, see) },
 			"ReadAfter": func(ctx context.Context, m auditedMember) error { return m.ReadAfter(ctx, token, see) },
-			"Refusal":   func(ctx context.Context, m auditedMember) error { return m.Refusal(ctx) },
+			"Refusal":   func(ctx context.Context, m auditedMember) error { return layer.Of(m).Refusal(ctx) },
 			"Wait": func(ctx context.Context, m auditedMember) error {
 				return m.Wait(ctx, func(audited) bool { return true })
 			},
@@ -377,7 +378,7 @@ func TestDivergedMemberRefusesUntilItHasRestored(t *testing.T) {
 		require.NoError(t, c.Member(1).Restore(c.ctx(), bytes.NewReader(c.backup(1)), c.create("")))
 		time.Sleep(time.Second)
 		assert.False(t, statusOf(c.Member(3)).Members[2].Diverged)
-		assert.ErrorIs(t, c.Member(3).Refusal(c.ctx()), replica.ErrDiverged)
+		assert.ErrorIs(t, layer.Of(c.Member(3)).Refusal(c.ctx()), replica.ErrDiverged)
 		close(release)
 		c.expect("111")
 	})

@@ -62,18 +62,8 @@
 //
 // # For storage layers
 //
-// Most applications need none of the following. These hooks are for a storage layer built on this package, such as
-// raftsql, which keeps its own files and has its own API.
-//
-//   - [Member.ReportFull] and [Member.ReportRoom] report the layer's disk space, and [Member.ReportDamage] reports
-//     corrupt files.
-//   - A [Resumer] keeps serving while part of its state is unreadable: see [Member.ReportFlaw].
-//   - [Member.UnlessStuck] cancels the layer's administrative operations if the member cannot catch up.
-//   - [Member.CountTransactions] shows the layer's transactions on the status page.
-//   - [Member.Logged] and [Previewer] announce commands before they are committed.
-//   - [Pinner] lets a member send a snapshot without a copy on disk.
-//   - [ReadStored] and [Stored] read the directory of a stopped member.
-//   - [NewCodec] and [Codec] encode the values that the layer's commands carry.
+// Package [github.com/raft/raft/replica/layer] has the calls for a storage layer built on this package, such
+// as raftsql. Most applications need none of them, and neither [Previewer], [Resumer] nor [ReadStored].
 //
 // [The manual]: https://github.com/raft/raft/blob/main/docs/README.md
 // [The page on commands]: https://github.com/raft/raft/blob/main/docs/program/commands.md

@@ -90,7 +90,10 @@ func Start[M Machine[C, R], C, R any](ctx context.Context, h *Host, group Group,
 	if m.typed.Typed, err = runner.NewTyped[M, C, R](machine, findExtras); err != nil {
 		return nil, err
 	}
-	started := func(member *host.Member) { m.member, m.done, member.Owner = member, member.Done(), m }
+	started := func(member *host.Member) {
+		m.handle, m.member, m.done = member.Handle(), member, member.Done()
+		member.Owner = m
+	}
 	if _, err = h.host.Start(ctx, kernel.Group(group), &m.typed, started); err != nil {
 		return nil, err
 	}

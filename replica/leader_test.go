@@ -14,6 +14,7 @@ import (
 
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
+	"github.com/raft/raft/replica/layer"
 )
 
 func TestLeaderTransfer(t *testing.T) {
@@ -198,12 +199,12 @@ func TestLeadConfirmsThePresentLeaderAtOnce(t *testing.T) {
 				c := newCluster(t, 3, func(cfg *replica.Config) { cfg.Quiesce = true })
 				require.NoError(t, c.Member(1).Lead(t.Context(), 1))
 				prepare(t, c)
-				before, logged, start := statusOf(c.Member(1)), c.Member(1).Logged(), time.Now()
+				before, logged, start := statusOf(c.Member(1)), layer.Of(c.Member(1)).Logged(), time.Now()
 
 				require.NoError(t, c.Member(caller).Lead(t.Context(), 1))
 				assert.Zero(t, time.Since(start))
 				assert.Equal(t, before.Term, statusOf(c.Member(1)).Term)
-				assert.Equal(t, logged, c.Member(1).Logged())
+				assert.Equal(t, logged, layer.Of(c.Member(1)).Logged())
 			})
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
+	"github.com/raft/raft/replica/layer"
 )
 
 // resuming is a replica.Resumer. Each replay begins at the index `from`, and fails while that is 0.
@@ -76,7 +77,7 @@ func TestUnlessStuckWaitsForAReplayThatGetsFurther(t *testing.T) {
 				machine.from.Store(committed)
 				require.Eventually(t, func() bool { return machine.replays.Load() > 0 }, time.Minute, tick)
 
-				err := m.UnlessStuck(within(t, time.Minute), func(ctx context.Context) error { return m.Read(ctx, func(*resuming) {}) })
+				err := layer.Of(m).UnlessStuck(within(t, time.Minute), func(ctx context.Context) error { return m.Read(ctx, func(*resuming) {}) })
 				if failsAfter > 0 {
 					require.ErrorContains(t, err, "gave up")
 					require.Greater(t, machine.replays.Load(), int64(1))

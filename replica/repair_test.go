@@ -27,6 +27,7 @@ import (
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
+	"github.com/raft/raft/replica/layer"
 )
 
 var errRot = fmt.Errorf("%w: a block is rotten", raft.ErrDataLoss)
@@ -321,7 +322,7 @@ func TestUnlessStuckWaitsForASlowRepair(t *testing.T) {
 		c.machines[3].restoreTime.Store(int64(14 * time.Second))
 		c.report(3)
 		m := c.Member(3)
-		require.NoError(t, m.UnlessStuck(t.Context(), func(ctx context.Context) error { return m.Read(ctx, func(*rotting) {}) }))
+		require.NoError(t, layer.Of(m).UnlessStuck(t.Context(), func(ctx context.Context) error { return m.Read(ctx, func(*rotting) {}) }))
 	})
 }
 

@@ -20,6 +20,7 @@ import (
 // the type of the commands, R the type of their results. All methods may be called from any
 // goroutine.
 type Member[M Machine[C, R], C, R any] struct {
+	handle
 	host    *shared
 	member  *host.Member
 	typed   typed[M, C, R]
@@ -31,6 +32,9 @@ type Member[M Machine[C, R], C, R any] struct {
 	// done is closed when all goroutines of this member have ended.
 	done <-chan struct{}
 }
+
+// handle lets package layer reach a member.
+type handle = host.Handle
 
 // pending is a call, and the variable for its result.
 type pending[R any] struct {

@@ -21,6 +21,7 @@ import (
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
+	"github.com/raft/raft/replica/layer"
 )
 
 var errVault = errors.New(secrets.Message)
@@ -123,8 +124,8 @@ type vaultMember struct {
 	reporter interface {
 		ReportFlaw(error)
 		ReportDamage(error)
-		ReportFull(func() error)
 	}
+	layer layer.Member
 	// send is nil unless the commands are bytes.
 	send    func(context.Context, []byte) error
 	restore func(context.Context, io.Reader) error
@@ -155,7 +156,7 @@ func openerOf[M replica.Machine[C, string], C any](machine func(*vaultParts) M, 
 			return nil, err
 		}
 		do := func(ctx context.Context, c C) error { _, err := m.Do(ctx, c); return err }
-		v := &vaultMember{AnyMember: m, reporter: m}
+		v := &vaultMember{AnyMember: m, reporter: m, layer: layer.Of(m)}
 		v.send, _ = any(do).(func(context.Context, []byte) error)
 		v.restore = func(ctx context.Context, r io.Reader) error { return m.Restore(ctx, r, machine(&vaultParts{})) }
 		v.calls = map[string]func(context.Context) error{

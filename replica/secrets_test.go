@@ -199,7 +199,7 @@ func readingPin(fault func() error, after int64) func(*vaults) {
 }
 
 func waitingForRoom(c *vaults) {
-	c.members[3].reporter.ReportFull(vaultFails)
+	c.members[3].layer.ReportFull(vaultFails)
 	c.parts[3].set("Commit", func() error { time.Sleep(3500 * time.Millisecond); return nil })
 	c.send(secretLogin())
 	err := c.call(c.members[3].calls["Read"])

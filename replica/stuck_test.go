@@ -19,6 +19,7 @@ import (
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
+	"github.com/raft/raft/replica/layer"
 )
 
 // pausingSink calls a function in Apply and in Restore.
@@ -119,7 +120,7 @@ func TestOperatorCallsGiveUp(t *testing.T) {
 			c.needSnapshot()
 		}, replica.ErrFull, "snapshot"},
 		{"machine waits for room", func(c *troubledCluster) {
-			c.Member(3).ReportFull(func() error { return syscall.ENOSPC })
+			layer.Of(c.Member(3)).ReportFull(func() error { return syscall.ENOSPC })
 			c.stall()
 		}, replica.ErrFull, "disk space"},
 		{"stuck in Apply", (*troubledCluster).stall, context.DeadlineExceeded, "is in Apply"},
@@ -143,7 +144,7 @@ func TestOperatorCallsGiveUp(t *testing.T) {
 				"Replace":  func() error { return m.Replace(ctx, 2, 5, c.Address(5)) },
 				"Move":     func() error { return m.Move(ctx, 2, c.Address(2)) },
 				"UnlessStuck": func() error {
-					return m.UnlessStuck(ctx, func(ctx context.Context) error {
+					return layer.Of(m).UnlessStuck(ctx, func(ctx context.Context) error {
 						<-ctx.Done()
 						return ctx.Err()
 					})

@@ -124,7 +124,7 @@ func (f *Feed) Next() (commands []*raftpb.Entry, _ error) {
 // Seen implements replica.Member.Seen.
 func (m *Member) Seen() Token { return Seen(m.group) }
 
-// Logged implements replica.Member.Logged.
+// Logged implements layer.Member.Logged.
 func (m *Member) Logged() uint64 { return m.group.Logged() }
 
 // Version implements replica.Member.Version.

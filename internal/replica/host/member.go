@@ -217,7 +217,7 @@ func (m *Member) seeIntact(ctx context.Context, who runner.Viewer, f func()) err
 	return m.runner.SeeLocked(ctx, who, f)
 }
 
-// Refusal implements replica.Member.Refusal.
+// Refusal implements layer.Member.Refusal.
 func (m *Member) Refusal(ctx context.Context) error {
 	return m.group.Refusal(ctx, m.runner.Index())
 }

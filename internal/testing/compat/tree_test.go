@@ -24,7 +24,18 @@ var (
 )
 
 // tree is a temporary copy of a version.
-type tree struct{ version, dir string }
+type tree struct {
+	version, dir string
+	// paths adapts the files that the tree gets from the other version. It may be nil.
+	paths *strings.Replacer
+}
+
+func (tr tree) adapt(text string) string {
+	if tr.paths == nil {
+		return text
+	}
+	return tr.paths.Replace(text)
+}
 
 // checkOut returns the last release and the working tree.
 func checkOut(t *testing.T) (old, next tree) {
@@ -37,7 +48,7 @@ func checkOut(t *testing.T) (old, next tree) {
 
 func releasedTree(t *testing.T) tree {
 	last := released.Last()
-	return tree{version: last.Version, dir: released.Source(t, last.Commit)}
+	return tree{version: last.Version, dir: released.Source(t, last.Commit), paths: pathsOfRelease()}
 }
 
 // presentTree includes the changes that are not committed.
@@ -51,6 +62,7 @@ func presentTree(t *testing.T) tree {
 			present.add(t, filepath.Dir(name), source)
 		}
 	}
+	present.paths = pathsOfPresent()
 	return present
 }
 
@@ -59,13 +71,13 @@ func (tr tree) path(parts ...string) string { return filepath.Join(tr.dir, filep
 // add copies files into a directory of the tree.
 func (tr tree) add(t *testing.T, dir string, sources ...string) {
 	for _, source := range sources {
-		write(t, tr.path(dir, filepath.Base(source)), read(t, source))
+		write(t, tr.path(tr.adapt(dir), filepath.Base(source)), tr.adapt(read(t, source)))
 	}
 }
 
 // install replaces a directory of the tree by the files of the working tree that match the patterns.
 func (tr tree) install(t *testing.T, dir string, patterns ...string) {
-	require.NoError(t, os.RemoveAll(tr.path(dir)))
+	require.NoError(t, os.RemoveAll(tr.path(tr.adapt(dir))))
 	for _, pattern := range patterns {
 		sources := glob(t, filepath.Join(root, pattern))
 		require.NotEmpty(t, sources, pattern)

@@ -124,7 +124,7 @@ func (e *Engine) reportRoom() {
 			break
 		}
 	}
-	e.ReportRoom(e.rooms.own.Load())
+	e.Layer.ReportRoom(e.rooms.own.Load())
 }
 
 func (e *Engine) watchRoom(ctx context.Context) {
