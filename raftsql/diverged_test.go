@@ -12,11 +12,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/sqlitefile"
 	"github.com/raft/raft/raftsql"
 	"github.com/raft/raft/raftsql/internal/engine"
 	"github.com/raft/raft/raftsql/sqltest"
 	"github.com/raft/raft/replica"
-	"github.com/raft/raft/replica/sqlitefile"
 )
 
 // diverge gives a member another history: it lacks the change that a script makes.

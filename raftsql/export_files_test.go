@@ -16,13 +16,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/sqlitefile"
 	"github.com/raft/raft/internal/testing/released"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftsql"
 	"github.com/raft/raft/raftsql/internal/export"
 	"github.com/raft/raft/replica"
-	"github.com/raft/raft/replica/sqlitefile"
 )
 
 // fingerprints describes all that lies in a directory.

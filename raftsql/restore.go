@@ -14,13 +14,13 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/replica/private"
+	"github.com/raft/raft/internal/replica/sqlitefile"
 	"github.com/raft/raft/raftsql/internal/driver"
 	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/raftsql/internal/schema"
 	"github.com/raft/raft/raftsql/internal/turn"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/layer"
-	"github.com/raft/raft/replica/sqlitefile"
 )
 
 // Restore replaces the database on all members with the contents of r: a backup, or any SQLite database file. It first

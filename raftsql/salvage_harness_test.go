@@ -16,12 +16,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/replica/disk"
+	"github.com/raft/raft/internal/replica/sqlitefile"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftsql"
 	"github.com/raft/raft/raftsql/internal/export"
 	"github.com/raft/raft/raftsql/sqltest"
 	"github.com/raft/raft/replica"
-	"github.com/raft/raft/replica/sqlitefile"
 )
 
 // The checkpoints of a ruin hold savedItems. The others are only in the logs. Each fills a block.

@@ -14,9 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/cli"
+	"github.com/raft/raft/internal/replica/sqlitefile"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
-	"github.com/raft/raft/replica/sqlitefile"
 )
 
 // failingBackups fails after the beginning of a backup, which may be empty.

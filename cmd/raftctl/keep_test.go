@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/cli"
+	"github.com/raft/raft/internal/replica/sqlitefile"
 	"github.com/raft/raft/replica/admin"
-	"github.com/raft/raft/replica/sqlitefile"
 )
 
 func kept() []string { return must(filepath.Glob("hourly/*")) }

@@ -7,10 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/sqlitefile"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/raftsql/internal/turn"
-	"github.com/raft/raft/replica/sqlitefile"
 )
 
 func TestNewMemberSkipsTheLogUpToTheSwitch(t *testing.T) {

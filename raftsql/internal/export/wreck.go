@@ -13,11 +13,11 @@ import (
 	"path/filepath"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/sqlitefile"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftsql/internal/engine"
 	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/replica"
-	"github.com/raft/raft/replica/sqlitefile"
 )
 
 // wreck gets the newest state out of one directory, whatever is damaged there.
