@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/mutants"
+	"github.com/raft/raft/internal/testing/mutants/mutate"
 	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest/internal/schedule"
@@ -26,7 +27,7 @@ func TestBrokenCore(t *testing.T) {
 	tier.Long(t)
 	m, found := mutants.ByName("old-votes-count")
 	require.True(t, found)
-	overlay, err := mutants.Overlay("..", m, t.TempDir())
+	overlay, err := mutate.Overlay("..", m, t.TempDir())
 	require.NoError(t, err)
 	cmd := exec.CommandContext(t.Context(), "go", "test", "-overlay="+overlay, "-run=^TestInBrokenCore", "-count=1", ".")
 	cmd.Env = append(os.Environ(), brokenCore+"=1")

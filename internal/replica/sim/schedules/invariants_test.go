@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/mutants"
+	"github.com/raft/raft/internal/testing/mutants/mutate"
 )
 
 func TestEachInvariantHasAMutantThatOnlyItDetects(t *testing.T) {
@@ -26,9 +27,9 @@ func TestEachInvariantHasAMutantThatOnlyItDetects(t *testing.T) {
 		unchecked.Also = replace("internal/replica/engine/invariants.go", "e."+check+"()", "")
 		each = append(each, m, unchecked)
 	}
-	combined, switches := mutants.Combine(root, each)
+	combined, switches := mutate.Combine(root, each)
 	require.Len(t, switches, len(each))
-	simulator, err := mutants.Build(t.Context(), root, combined, t.TempDir(), "./cmd/raftsim")
+	simulator, err := mutate.Build(t.Context(), root, combined, t.TempDir(), "./cmd/raftsim")
 	require.NoError(t, err)
 	simulate := func(mutantSwitch string) (string, error) {
 		cmd := exec.CommandContext(t.Context(), simulator, "run", "-machine", "-seeds=1-50", "-shrink=0", "-out="+os.DevNull)
@@ -36,7 +37,7 @@ func TestEachInvariantHasAMutantThatOnlyItDetects(t *testing.T) {
 		out, err := cmd.CombinedOutput()
 		return string(out), err
 	}
-	out, err := simulate(mutants.Off)
+	out, err := simulate(mutate.Off)
 	require.NoError(t, err, "without a mutant:\n%s", out)
 	for check, number := range mutantOf {
 		t.Run(check, func(t *testing.T) {

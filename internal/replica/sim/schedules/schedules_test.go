@@ -12,6 +12,7 @@ import (
 
 	"github.com/raft/raft/internal/replica/sim/testmachine"
 	"github.com/raft/raft/internal/testing/mutants"
+	"github.com/raft/raft/internal/testing/mutants/mutate"
 )
 
 var (
@@ -72,12 +73,12 @@ func TestSchedulesPass(t *testing.T) {
 }
 
 func TestSchedulesHaveMutants(t *testing.T) {
-	_, switches := mutants.Combine(root, allMutants())
+	_, switches := mutate.Combine(root, allMutants())
 	for _, s := range all {
 		t.Run(s.name, func(t *testing.T) {
 			require.NotEmpty(t, s.breaks)
 			require.NotEmpty(t, s.undo)
-			_, err := mutants.Overlay(root, s.mutant(), t.TempDir())
+			_, err := mutate.Overlay(root, s.mutant(), t.TempDir())
 			require.NoError(t, err)
 			require.NotEmpty(t, switches[s.name], "the mutant must change only the bodies of functions")
 		})
@@ -89,7 +90,7 @@ func TestSchedulesFailWithoutTheirFixes(t *testing.T) {
 	if !*withMutants {
 		t.Skip("pass -mutants to run it")
 	}
-	tests := mutants.NewTests(root, t.TempDir(), allMutants())
+	tests := mutate.NewTests(root, t.TempDir(), allMutants())
 	for _, s := range all {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
@@ -116,8 +117,8 @@ func allMutants() (each []mutants.Mutant) {
 }
 
 // selection selects the test of this schedule, with so many other seeds.
-func (s saved) selection(seeds int) mutants.Selection {
-	return mutants.Selection{
+func (s saved) selection(seeds int) mutate.Selection {
+	return mutate.Selection{
 		Package: "internal/replica/sim/schedules",
 		Pattern: "^TestSchedulesPass$/^" + regexp.QuoteMeta(s.name) + "$",
 		Flag:    fmt.Sprint("-seeds=", seeds),

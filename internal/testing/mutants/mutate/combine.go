@@ -1,4 +1,4 @@
-package mutants
+package mutate
 
 import (
 	"fmt"
@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/raft/raft/internal/testing/mutants"
 )
 
 // switchVariable is the environment variable that turns on one mutant of a combined program.
@@ -23,7 +25,7 @@ const Off = switchVariable + "=0"
 //
 // env maps the Number of a mutant to the entry of the environment that turns it on. A mutant without an entry
 // needs a build of its own: it changes more than the bodies of functions, or does not fit the source.
-func Combine(root string, all []Mutant) (combined Mutant, env map[string]string) {
+func Combine(root string, all []mutants.Mutant) (combined mutants.Mutant, env map[string]string) {
 	c := combiner{root: root, files: map[string]*source{}}
 	env = map[string]string{}
 	for i, m := range all {
@@ -34,7 +36,7 @@ func Combine(root string, all []Mutant) (combined Mutant, env map[string]string)
 	combined.Name = "combined"
 	for i, name := range slices.Sorted(maps.Keys(c.files)) {
 		s := c.files[name]
-		combined.Also = append(combined.Also, Replacement{File: name, Old: s.text, New: s.withSwitches(fmt.Sprint("activeMutant", i))})
+		combined.Also = append(combined.Also, mutants.Replacement{File: name, Old: s.text, New: s.withSwitches(fmt.Sprint("activeMutant", i))})
 	}
 	return combined, env
 }
@@ -45,8 +47,8 @@ type combiner struct {
 }
 
 // add adds the broken bodies of m under a label, either all of them or none.
-func (c *combiner) add(m Mutant, label int) (added bool) {
-	texts, err := m.apply(c.root)
+func (c *combiner) add(m mutants.Mutant, label int) (added bool) {
+	texts, err := m.Apply(c.root)
 	if err != nil {
 		return false
 	}

@@ -1,24 +1,24 @@
-package mutants
+package mutate
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
-	"path"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
+
+	"github.com/raft/raft/internal/testing/mutants"
 )
 
 // Tests runs Go tests with mutants. It builds the tests of a package once for all mutants that Combine accepts.
 // It is safe for concurrent use.
 type Tests struct {
 	root, dir string
-	combined  Mutant
+	combined  mutants.Mutant
 	switches  map[string]string
 
 	mu       sync.Mutex
@@ -40,7 +40,7 @@ type Selection struct {
 }
 
 // NewTests prepares for these mutants. It writes its files into dir, which must exist and must not be below root.
-func NewTests(root, dir string, all []Mutant) *Tests {
+func NewTests(root, dir string, all []mutants.Mutant) *Tests {
 	combined, switches := Combine(root, all)
 	return &Tests{
 		root: root, dir: dir, combined: combined, switches: switches,
@@ -55,7 +55,7 @@ var (
 
 // Detect returns the name of a test that matches the pattern and fails with m, or "" if m survives.
 // It tries the small size first, which is enough for most mutants. At each size, it begins with Control.
-func (t *Tests) Detect(ctx context.Context, m Mutant, pkg, pattern string) (test string, err error) {
+func (t *Tests) Detect(ctx context.Context, m mutants.Mutant, pkg, pattern string) (test string, err error) {
 	for _, full := range []bool{false, true} {
 		s := Selection{Package: pkg, Pattern: pattern, Full: full}
 		if err := t.Control(ctx, s); err != nil {
@@ -100,14 +100,14 @@ func (t *Tests) control(ctx context.Context, s Selection) error {
 }
 
 // Run runs the selected tests with m, until one fails. An error means that they could not be built or run.
-func (t *Tests) Run(ctx context.Context, m Mutant, s Selection) (output string, passed bool, err error) {
+func (t *Tests) Run(ctx context.Context, m mutants.Mutant, s Selection) (output string, passed bool, err error) {
 	if entry, isCombined := t.switches[m.Number]; isCombined {
 		return t.run(ctx, t.combined, entry, s)
 	}
 	return t.run(ctx, m, Off, s)
 }
 
-func (t *Tests) run(ctx context.Context, m Mutant, mutantSwitch string, s Selection) (output string, passed bool, err error) {
+func (t *Tests) run(ctx context.Context, m mutants.Mutant, mutantSwitch string, s Selection) (output string, passed bool, err error) {
 	program, err := t.program(ctx, m, s.Package)
 	if err != nil {
 		return "", false, err
@@ -128,7 +128,7 @@ func (t *Tests) run(ctx context.Context, m Mutant, mutantSwitch string, s Select
 }
 
 // program returns the path of a package's test program, and builds it at the first call.
-func (t *Tests) program(ctx context.Context, m Mutant, pkg string) (string, error) {
+func (t *Tests) program(ctx context.Context, m mutants.Mutant, pkg string) (string, error) {
 	b := build{mutant: m.Number, pkg: pkg}
 	t.mu.Lock()
 	if t.programs[b] == nil {
@@ -146,36 +146,11 @@ func (t *Tests) program(ctx context.Context, m Mutant, pkg string) (string, erro
 }
 
 // DetectByName reports whether the test that m names detects it.
-func (t *Tests) DetectByName(ctx context.Context, m Mutant) (detected bool, err error) {
+func (t *Tests) DetectByName(ctx context.Context, m mutants.Mutant) (detected bool, err error) {
 	pkg, err := m.TestPackage(t.root)
 	if err != nil {
 		return false, err
 	}
 	test, err := t.Detect(ctx, m, pkg, "^"+m.Test+"$")
 	return test != "", err
-}
-
-// TestPackage returns the directory that declares m.Test, relative to root.
-func (m Mutant) TestPackage(root string) (string, error) {
-	packages := []string{path.Dir(m.File), "protocoltests"}
-	if m.OfReplica() {
-		packages = []string{path.Dir(m.File), "replica", "internal/replica/belonging"}
-	}
-	tree := os.DirFS(root)
-	for _, pkg := range packages {
-		names, err := fs.Glob(tree, path.Join(pkg, "*_test.go"))
-		if err != nil {
-			return "", err
-		}
-		for _, name := range names {
-			text, err := fs.ReadFile(tree, name)
-			if err != nil {
-				return "", err
-			}
-			if strings.Contains(string(text), "func "+m.Test+"(") {
-				return pkg, nil
-			}
-		}
-	}
-	return "", fmt.Errorf("mutants: %s: %s is in none of %q", m.Name, m.Test, packages)
 }

@@ -1,4 +1,4 @@
-package mutants_test
+package mutate_test
 
 import (
 	"maps"
@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/mutants"
+	"github.com/raft/raft/internal/testing/mutants/mutate"
 	"github.com/raft/raft/internal/testing/tier"
 )
 
@@ -35,7 +36,7 @@ func main() { print(sum(1, 2)) }
 func TestCombine(t *testing.T) {
 	tree := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(tree, "a.go"), []byte(program), 0o600))
-	combined, env := mutants.Combine(tree, []mutants.Mutant{
+	combined, env := mutate.Combine(tree, []mutants.Mutant{
 		{Number: "one body", File: "a.go", Old: "+= n", New: "-= n"},
 		{Number: "two bodies", File: "a.go", Old: "+= base", New: "*= base", Also: []mutants.Replacement{{File: "a.go", Old: "1, 2", New: "4"}}},
 		{Number: "a constant", File: "a.go", Old: "= 10", New: "= 20"},
@@ -47,9 +48,9 @@ func TestCombine(t *testing.T) {
 
 	t.Run("the environment selects the mutant", func(t *testing.T) {
 		tier.Nightly(t)
-		binary, err := mutants.Build(t.Context(), tree, combined, t.TempDir(), "a.go")
+		binary, err := mutate.Build(t.Context(), tree, combined, t.TempDir(), "a.go")
 		require.NoError(t, err)
-		for entry, want := range map[string]string{mutants.Off: "13", env["one body"]: "7", env["two bodies"]: "40"} {
+		for entry, want := range map[string]string{mutate.Off: "13", env["one body"]: "7", env["two bodies"]: "40"} {
 			cmd := exec.CommandContext(t.Context(), binary)
 			cmd.Env = []string{entry}
 			out, err := cmd.CombinedOutput()

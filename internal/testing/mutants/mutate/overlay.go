@@ -1,23 +1,20 @@
-package mutants
+// Package mutate builds mutants, and runs tests on them. It uses go build -overlay, so the real files never change.
+package mutate
 
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
-)
 
-// ErrText means that a text that Overlay should replace does not occur exactly once. The library
-// has changed, so the mutant must change too.
-var ErrText = errors.New("the text to be replaced does not occur exactly once")
+	"github.com/raft/raft/internal/testing/mutants"
+)
 
 // Overlay writes the changed files of m into dir, and an overlay for go build -overlay that uses
 // them. dir must exist and must not be below root. Overlay returns the path of the overlay.
-func Overlay(root string, m Mutant, dir string) (overlayJSONPath string, err error) {
+func Overlay(root string, m mutants.Mutant, dir string) (overlayJSONPath string, err error) {
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("mutants: %s: %w", m.Name, err)
@@ -29,7 +26,7 @@ func Overlay(root string, m Mutant, dir string) (overlayJSONPath string, err err
 	if dir, err = filepath.Abs(dir); err != nil {
 		return "", err
 	}
-	texts, err := m.apply(root)
+	texts, err := m.Apply(root)
 	if err != nil {
 		return "", err
 	}
@@ -52,35 +49,15 @@ func Overlay(root string, m Mutant, dir string) (overlayJSONPath string, err err
 	return overlayJSONPath, os.WriteFile(overlayJSONPath, content, 0o600)
 }
 
-// apply returns the new text of each file that m changes.
-func (m Mutant) apply(root string) (map[string]string, error) {
-	texts := map[string]string{}
-	for _, r := range m.Replacements() {
-		text, changed := texts[r.File]
-		if !changed {
-			content, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(r.File)))
-			if err != nil {
-				return nil, err
-			}
-			text = string(content)
-		}
-		if n := strings.Count(text, r.Old); n != 1 {
-			return nil, fmt.Errorf("%w: %s holds it %d times: %q", ErrText, r.File, n, r.Old)
-		}
-		texts[r.File] = strings.Replace(text, r.Old, r.New, 1)
-	}
-	return texts, nil
-}
-
 // Build builds the package pkg with the changes of m. pkg is the argument of go build, which runs
 // in root. All files are written to dir, which must exist and must not be below root. Build returns
 // the path of the program.
-func Build(ctx context.Context, root string, m Mutant, dir, pkg string) (binary string, err error) {
+func Build(ctx context.Context, root string, m mutants.Mutant, dir, pkg string) (binary string, err error) {
 	return compile(ctx, root, m, dir, pkg, "build")
 }
 
 // compile is Build with any go command that writes a program.
-func compile(ctx context.Context, root string, m Mutant, dir, pkg string, command ...string) (binary string, err error) {
+func compile(ctx context.Context, root string, m mutants.Mutant, dir, pkg string, command ...string) (binary string, err error) {
 	overlay, err := Overlay(root, m, dir)
 	if err != nil {
 		return "", err

@@ -1,4 +1,4 @@
-package mutants_test
+package mutate_test
 
 import (
 	"os"
@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/mutants"
+	"github.com/raft/raft/internal/testing/mutants/mutate"
 	"github.com/raft/raft/internal/testing/tier"
 )
 
@@ -39,7 +40,7 @@ func TestDetect(t *testing.T) {
 	times := mutants.Mutant{Number: "times", File: "a.go", Old: "+= n", New: "*= n"}
 	constant := mutants.Mutant{Number: "constant", File: "a.go", Old: "= 10", New: "= 20"}
 	invalid := mutants.Mutant{Number: "invalid", File: "a.go", Old: "= 10", New: "= ten"}
-	tests := mutants.NewTests(tree, dir, []mutants.Mutant{minus, times, constant, invalid})
+	tests := mutate.NewTests(tree, dir, []mutants.Mutant{minus, times, constant, invalid})
 	for _, tt := range []struct {
 		mutant           mutants.Mutant
 		pattern, by, err string
@@ -69,15 +70,4 @@ func TestDetect(t *testing.T) {
 	programs, err := filepath.Glob(filepath.Join(dir, "*", "*.exe"))
 	require.NoError(t, err)
 	assert.Len(t, programs, 2, "only the constant needs a build of its own")
-}
-
-func TestNamedTestsExist(t *testing.T) {
-	for _, m := range append(mutants.All(), mutants.OfHosts()...) {
-		if m.Test != "" {
-			_, err := m.TestPackage(root)
-			assert.NoError(t, err)
-		}
-	}
-	_, err := mutants.Mutant{File: "raft.go", Test: "TestMissing"}.TestPackage(root)
-	assert.ErrorContains(t, err, "TestMissing")
 }
