@@ -9,7 +9,7 @@ import (
 )
 
 // Step 2: keep strangers out. With -tls, each connection needs a certificate of the CA. That CA may also sign for other
-// services, so rafthttp checks that a peer has the members' certificate, and authorize checks the name of a client.
+// services, so the transport checks that a peer has the members' certificate, and authorize checks a client's name.
 
 // clientName is the common name of the clients' certificates. Choose one that no other service uses.
 const clientName = "service-client"

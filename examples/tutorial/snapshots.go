@@ -56,7 +56,7 @@ func (m *member) sendSnapshot(msg *raftpb.Message) {
 	index := msg.Snapshot.Metadata.Index
 	file, err := m.dir.open(snapshotFile(index))
 	if err == nil {
-		m.transport.SendSnapshot(msg, file, file.Size()) // closes the file, and calls ReportSnapshot
+		m.sendFile(msg, file)
 		return
 	}
 	m.node.ReportSnapshot(msg.To, raft.SnapshotFailure)
@@ -66,7 +66,7 @@ func (m *member) sendSnapshot(msg *raftpb.Message) {
 	}
 }
 
-// ReceiveSnapshot implements rafthttp.SnapshotSink. It leaves the state machine alone,
+// ReceiveSnapshot is called by the transport. It leaves the state machine alone,
 // because the core may still ignore this snapshot.
 func (m *member) ReceiveSnapshot(_ context.Context, msg *raftpb.Message, body io.Reader) error {
 	source := &transfer{body: body}
