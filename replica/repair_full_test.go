@@ -19,7 +19,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/replica/disk"
-	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
@@ -50,14 +49,13 @@ func (c *rotCluster) fillLogs(ids ...uint64) {
 func (c *rotCluster) neededRoom(id uint64) int64 {
 	c.t.Helper()
 	advice := regexp.MustCompile(`make room until (\d+) MiB are free`)
-	var text string
+	var s replica.Status
 	require.Eventually(c.t, func() bool {
-		text = c.Member(id).Status().Unready
-		return advice.MatchString(text)
+		s = c.Member(id).Status()
+		return advice.MatchString(s.Unready)
 	}, time.Minute, tick)
-	_, remedy := health.CutRemedy(text)
-	require.Empty(c.t, remedy, "package admin would omit the text beside that of the full disk")
-	mib, err := strconv.ParseInt(advice.FindStringSubmatch(text)[1], 10, 64)
+	require.EqualValues(c.t, "repair-needs-space", s.UnreadyCause)
+	mib, err := strconv.ParseInt(advice.FindStringSubmatch(s.Unready)[1], 10, 64)
 	require.NoError(c.t, err)
 	return mib << 20
 }

@@ -6,24 +6,25 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/replica/phrase"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/replica"
 )
 
 func TestRecoverAvoidsADamagedState(t *testing.T) {
-	survivor := func(id, last uint64, warnings ...string) *stored {
-		s := replica.Status{ID: id, LastIndex: last, Warnings: warnings, Members: []replica.MemberStatus{{ID: id}}}
+	survivor := func(id, last uint64, causes ...base.Cause) *stored {
+		s := replica.Status{ID: id, LastIndex: last, Members: []replica.MemberStatus{{ID: id}}}
+		s.Warnings, s.WarningCauses = slices.Repeat([]string{"a text"}, len(causes)), causes
 		return newStored("", "dir", replica.GroupStatus{Status: s})
 	}
 	for name, tt := range map[string]struct {
 		logs rivals
 		best int // 0 for a refusal
 	}{
-		"damaged":            {rivals{survivor(1, 9, string(phrase.Damaged)), survivor(2, 9)}, 2},
-		"flawed":             {rivals{survivor(1, 9, string(phrase.Flawed)), survivor(2, 9)}, 2},
-		"one of each":        {rivals{survivor(1, 9, string(phrase.Damaged)), survivor(2, 9, string(phrase.Flawed))}, 2},
-		"flawed, but newer":  {rivals{survivor(1, 9, string(phrase.Flawed)), survivor(2, 8)}, 1},
-		"damaged, but newer": {rivals{survivor(1, 9, string(phrase.Damaged)), survivor(2, 8)}, 0},
+		"damaged":            {rivals{survivor(1, 9, base.CauseCorrupt), survivor(2, 9)}, 2},
+		"flawed":             {rivals{survivor(1, 9, base.CauseFlawed), survivor(2, 9)}, 2},
+		"one of each":        {rivals{survivor(1, 9, base.CauseCorrupt), survivor(2, 9, base.CauseFlawed)}, 2},
+		"flawed, but newer":  {rivals{survivor(1, 9, base.CauseFlawed), survivor(2, 8)}, 1},
+		"damaged, but newer": {rivals{survivor(1, 9, base.CauseCorrupt), survivor(2, 8)}, 0},
 	} {
 		require.False(t, tt.logs[0].Incomplete, name)
 		slices.SortFunc(tt.logs, compareLogs)

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"path/filepath"
 
-	"github.com/raft/raft/internal/replica/phrase"
 	"github.com/raft/raft/raftlog"
 )
 
@@ -126,13 +125,13 @@ func (r rivals) checkOneHistory() error {
 	for _, l := range r {
 		if l.Contradicted && len(r) > 1 {
 			return fmt.Errorf("%s has found that %s, and each may hold acknowledged commands. %s",
-				l.place(), phrase.TwoHistories, chooseHistory)
+				l.place(), twoHistoriesExist, chooseHistory)
 		}
 	}
 	for _, l := range r[1:] {
 		if l.Unusable == "" && r[0].lacksCommitted(l) {
 			return fmt.Errorf("%s: %s has the newest log, but lacks entries that %s has committed. %s",
-				phrase.TwoHistories, r[0].place(), l.place(), chooseHistory)
+				twoHistoriesExist, r[0].place(), l.place(), chooseHistory)
 		}
 	}
 	return nil

@@ -234,7 +234,8 @@ func TestRecoverShowsThatTheBackupIsNewer(t *testing.T) {
 // The member has stopped after detecting data loss, and its snapshot is ahead of its log. So it has no committed entry.
 func TestReportThatIsWrittenAgainIsAccepted(t *testing.T) {
 	g := replica.GroupStatus{Status: replica.Status{
-		ID: 1, LastIndex: 5, Committed: 9, Warnings: []string{"data loss"}, Members: []replica.MemberStatus{{ID: 1}},
+		ID: 1, LastIndex: 5, Committed: 9, Members: []replica.MemberStatus{{ID: 1}},
+		Warnings: []string{"data loss"}, WarningCauses: []replica.Cause{"data-loss"},
 	}}
 	l := newStored("server", "data", g)
 	require.False(t, l.mayHideHistory())

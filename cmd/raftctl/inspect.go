@@ -12,7 +12,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raft/raft/internal/replica/phrase"
+	"github.com/raft/raft/internal/replica/base"
+	"github.com/raft/raft/internal/replica/oldtext"
 	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/sys/textfile"
 	"github.com/raft/raft/raftlog"
@@ -21,6 +22,8 @@ import (
 )
 
 const reportFormat = 1
+
+const twoHistoriesExist = "two histories exist"
 
 // stored describes the log of one group in one directory. A list of them is the output of inspect --json.
 type stored struct {
@@ -40,9 +43,10 @@ type stored struct {
 	// CommittedEntry is the entry at Log.Committed.
 	CommittedEntry *fingerprint `json:"committed_entry,omitempty"`
 	// Damage is the warning about a damaged or diverged state. The log is whole all the same.
-	Damage  string         `json:"damage,omitempty"`
-	Log     admin.Log      `json:"log"`
-	Members []storedMember `json:"members"`
+	Damage      string         `json:"damage,omitempty"`
+	DamageCause replica.Cause  `json:"damage_cause,omitempty"`
+	Log         admin.Log      `json:"log"`
+	Members     []storedMember `json:"members"`
 
 	// report is set if this comes from a file, and not from the directory itself.
 	report bool
@@ -63,8 +67,10 @@ func (l *stored) place() string {
 	return l.Dir
 }
 
-// lacksState reports whether the damage keeps the member from serving.
-func (l *stored) lacksState() bool { return phrase.Damaged.Begins(l.Damage) }
+// lacksState reports whether the damage keeps the member from serving. An unknown cause may do so.
+func (l *stored) lacksState() bool {
+	return l.DamageCause == base.CauseCorrupt || base.UnknownCause(l.DamageCause) != ""
+}
 
 // whyStopped describes an incomplete log.
 func (l *stored) whyStopped() string {
@@ -118,12 +124,13 @@ func newStored(machine, path string, g replica.GroupStatus) *stored {
 			Term: g.Term, FirstIndex: g.FirstIndex, LastIndex: g.LastIndex, LastTerm: g.LastTerm, Committed: g.Committed, Snapshot: g.Snapshot,
 		},
 	}
-	for _, warning := range g.Warnings {
-		if phrase.Damaged.Begins(warning) || phrase.Flawed.Begins(warning) {
-			l.Damage = strings.Replace(warning, private.Placeholder, private.Message(g.MachineError), 1) // the user can read the directory
+	for i, cause := range g.WarningCauses {
+		if cause == base.CauseCorrupt || cause == base.CauseFlawed {
+			l.DamageCause = cause
+			l.Damage = strings.Replace(g.Warnings[i], private.Placeholder, private.Message(g.MachineError), 1) // the user can read the directory
 		} else {
 			l.Incomplete = true
-			l.Contradicted = phrase.TwoHistories.In(warning)
+			l.Contradicted = cause == base.CauseTwoHistories
 		}
 	}
 	for _, m := range g.Members {
@@ -131,6 +138,7 @@ func newStored(machine, path string, g replica.GroupStatus) *stored {
 		if m.ID == g.ID && (m.Diverged || m.Disputed) {
 			l.Damage = cmp.Or(l.Damage, "its state differed from that of other members at the last comparison: "+
 				"if possible, recover another member instead")
+			l.DamageCause = cmp.Or(l.DamageCause, base.CauseDiverged)
 		}
 	}
 	if !slices.ContainsFunc(l.Members, func(m storedMember) bool { return m.ID == l.ID }) {
@@ -162,9 +170,10 @@ func readReport(path string) (logs []*stored, _ error) {
 	for _, l := range logs {
 		if l.mayHideHistory() {
 			return nil, fmt.Errorf("%s lacks \"committed_entry\", so it cannot show whether %s: write the report "+
-				"again with this version of raftctl, or pass a copy of the directory", path, phrase.TwoHistories)
+				"again with this version of raftctl, or pass a copy of the directory", path, twoHistoriesExist)
 		}
 		l.report = true
+		l.DamageCause = oldtext.Status(l.Damage, l.DamageCause)
 	}
 	return logs, nil
 }
@@ -243,10 +252,13 @@ func (r rivals) best() (*stored, error) {
 	if err := r.checkOneHistory(); err != nil {
 		return nil, err
 	}
+	if cause := base.UnknownCause(r[0].DamageCause); cause != "" {
+		return nil, fmt.Errorf("%s has the newest log, but %s", r[0].place(), reportsUnknown(cause))
+	}
 	if r[0].lacksState() {
-		return nil, fmt.Errorf("%s has the newest log, but cannot be recovered, because %s. Start that member, and "+
+		return nil, fmt.Errorf("%s has the newest log, but cannot be recovered, because its state is damaged. Start that member, and "+
 			"follow the advice in the member's status. Alternatively, run raftctl again without that directory, which "+
-			"loses any commands stored only there", r[0].place(), phrase.Damaged)
+			"loses any commands stored only there", r[0].place())
 	}
 	return r[0], nil
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/cli"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/offline"
-	"github.com/raft/raft/internal/replica/phrase"
 	"github.com/raft/raft/replica/admin"
 )
 
@@ -29,9 +29,9 @@ func statusOf(members string, changes ...func(*admin.Status)) *admin.Status {
 		case "joining", "non-voter":
 			m.Role = admin.Role(word)
 		case "flawed":
-			m.Warnings = []string{string(phrase.Flawed) + " is corrupt"}
+			m.WarningCauses = []base.Cause{base.CauseFlawed}
 		case "damaged":
-			m.State, m.Problem = admin.StateUnfit, string(phrase.Damaged)
+			m.State, m.Cause = admin.StateUnfit, base.CauseCorrupt
 		case "gone":
 			m.Log = nil
 		case "silent":
@@ -53,7 +53,7 @@ func statusOf(members string, changes ...func(*admin.Status)) *admin.Status {
 
 func split(st *admin.Status) { st.Split = "two clusters exist" }
 
-func flawedLeader(st *admin.Status) { leaderOf(st).Warnings = []string{string(phrase.Flawed)} }
+func flawedLeader(st *admin.Status) { leaderOf(st).WarningCauses = []base.Cause{base.CauseFlawed} }
 
 func requireRefusal(t *testing.T, err error, status int, says string) {
 	t.Helper()

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raft/raft/internal/replica/phrase"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/replica"
 )
@@ -202,7 +202,7 @@ func add(ctx context.Context, m replica.AnyMember, c Change) (string, error) {
 	s := m.Status()
 	members := roster(s.Members)
 	there, _ := members.byID(members.at(c.Address, 0))
-	successorWaits := phrase.Successor.In(there.LastError)
+	successorWaits := there.LastErrorCause == base.CauseSuccessor
 	if c.ID == 0 && !s.HasPeers && successorWaits {
 		return "", errorf(CodeInvalid, "member %d is registered at %s, but a new member is waiting to join at that address: "+
 			"use replace instead of add", there.ID, c.Address)

@@ -5,8 +5,10 @@ import (
 	"strings"
 
 	"github.com/raft/raft/internal/cli/advice"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/health"
-	"github.com/raft/raft/internal/replica/phrase"
+	"github.com/raft/raft/internal/replica/oldtext"
+	"github.com/raft/raft/replica"
 )
 
 // concerns collects what is wrong with members, so that each cause and each remedy is said once.
@@ -19,8 +21,8 @@ type concern struct {
 }
 
 // add notes a text about a member, which may end with a remedy. A second reason for the same remedy is left out.
-func (cs *concerns) add(name, text string) {
-	fact, remedy := health.CutRemedy(text)
+func (cs *concerns) add(name string, cause replica.Cause, text string) {
+	fact, remedy := health.CutRemedy(cause, text)
 	alreadyAdvised := func(c concern) bool { return c.remedy == remedy && slices.Contains(c.names, name) }
 	if remedy != "" && slices.ContainsFunc(*cs, alreadyAdvised) {
 		return
@@ -80,18 +82,35 @@ func (cs concerns) sentences(voters []string) []string {
 }
 
 // hasRemedy reports whether the advice already has the remedy with which a warning ends.
-func hasRemedy(lines []string, warning string) bool {
-	_, remedy := health.CutRemedy(warning)
-	return remedy != "" && slices.ContainsFunc(lines, func(line string) bool {
-		return strings.Contains(line, remedy) || strings.Contains(line, health.SharedRemedy(remedy))
-	})
+func hasRemedy(lines []string, warning base.Reason) bool {
+	_, remedy := health.CutRemedy(warning.Cause, warning.Text)
+	return remedy != "" && (isSaid(lines, remedy) || isSaid(lines, health.SharedRemedy(remedy)))
+}
+
+// isSaid reports whether the advice already has this text.
+func isSaid(lines []string, text string) bool {
+	return slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, text) })
+}
+
+// warningsOf pairs the warnings with their causes. A program that wraps a member may add only texts.
+func warningsOf(s *replica.Status) (all []base.Reason) {
+	for i, cause := range oldtext.Warnings(s.Warnings, s.WarningCauses) {
+		all = append(all, base.Because(cause, s.Warnings[i]))
+	}
+	return all
+}
+
+func (m *Member) warn(reasons ...base.Reason) {
+	m.Warnings, m.WarningCauses = base.AppendReasons(m.Warnings, m.WarningCauses, reasons...)
 }
 
 // dropRepetition removes a warning that only adds a remedy to the Problem. The advice has that remedy.
-// A flaw always stays, because the guards of raftctl look for it.
+// Package health has none for a flaw or an unknown cause, so those stay for the guards of raftctl.
 func (m *Member) dropRepetition() {
-	m.Warnings = slices.DeleteFunc(m.Warnings, func(warning string) bool {
-		fact, remedy := health.CutRemedy(warning)
-		return remedy != "" && strings.HasSuffix(m.Problem, fact) && !phrase.Flawed.Begins(warning)
-	})
+	for i, warning := range slices.Backward(m.Warnings) {
+		if fact, remedy := health.CutRemedy(m.WarningCauses[i], warning); remedy != "" && strings.HasSuffix(m.Problem, fact) {
+			m.Warnings = slices.Delete(m.Warnings, i, i+1)
+			m.WarningCauses = slices.Delete(m.WarningCauses, i, i+1)
+		}
+	}
 }

@@ -51,7 +51,8 @@
 //
 // # Health and readiness
 //
-// A probe responds with "ok", or with one of a few fixed phrases. The status has the details.
+// A probe responds with "ok", or with one of a few fixed phrases, whose [replica.Cause] is in the header Raft-Cause.
+// The status has the details.
 //
 // health is for a liveness probe. It fails only if the member or host has stopped, and never because of other
 // members: a restart would not help then.

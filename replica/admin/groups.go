@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/raft/raft/internal/cli/advice"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/health"
-	"github.com/raft/raft/internal/replica/phrase"
 	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/replica"
 )
@@ -46,6 +46,7 @@ func (h *handler) hostStatus(statuses []replica.GroupStatus, who audience) Group
 		return Groups{Groups: []Group{}, Status: Status{
 			Level:   Critical,
 			Summary: "This host has stopped",
+			Cause:   base.CauseClosed,
 			Advice:  []string{"This host has stopped. Ask another host about the groups."},
 			Members: []Member{},
 			Totals:  &Totals{},
@@ -110,7 +111,7 @@ type findings struct {
 
 // answers reports whether a member of a group runs, and can be reached. Its host may run without this group.
 func answers(s *replica.Status, m replica.MemberStatus) bool {
-	return m.ID == s.ID || reachable(m) && m.Trouble != health.Silent.Cause()
+	return m.ID == s.ID || reachable(m) && m.TroubleCause != base.CauseSilent
 }
 
 func findingsOf(s *replica.Status) (f findings) {
@@ -125,7 +126,7 @@ func findingsOf(s *replica.Status) (f findings) {
 			f.answering++
 		}
 		if up && m.Trouble != "" {
-			f.troubled.add(m.Address, ": "+withRemedy(m.Trouble))
+			f.troubled.add(m.Address, m.TroubleCause, ": "+withRemedy(m.Trouble, m.TroubleCause))
 		}
 		if m.Diverged || m.Disputed {
 			f.different = append(f.different, m.Address)
@@ -164,33 +165,34 @@ func assess(s replica.GroupStatus) (Group, trouble) {
 	t := none
 	switch {
 	case s.Stopped != "":
-		t, g.Problem = stopped, s.Stopped
+		t, g.Problem, g.Cause = stopped, s.Stopped, s.StoppedCause
 	case s.Removed:
-		t, g.Problem = stopped, replica.ErrRemoved.Error()
+		t, g.Problem, g.Cause = stopped, replica.ErrRemoved.Error(), base.CauseRemoved
 	case s.Split != "":
-		t, g.Problem = split, s.Split
+		t, g.Problem, g.Cause = split, s.Split, base.CauseSplit
 	case s.Waiting != "":
-		t, g.Problem = waiting, s.Waiting
+		t, g.Problem, g.Cause = waiting, s.Waiting, s.WaitingCause
 	case s.Spare < 0 && len(f.troubled) > 0 && majorityAnswers:
-		t, g.Problem = tooFewFit, f.causes()
+		t, g.Problem, g.Cause = tooFewFit, f.causes(), base.CauseUnhealthy
 	case s.Spare < 0 && len(f.silent) > 0:
-		t = noMajority
+		t, g.Cause = noMajority, base.CauseNoMajority
 		g.Problem = "no majority: " + f.causes()
 	case len(f.different) > 0:
-		t = diverged
+		t, g.Cause = diverged, base.CauseDiverged
 		g.Problem = "the state has diverged on " + strings.Join(f.different, ", ")
 	case s.Leader == 0 && s.Unready != "": // a member stays ready during a handover
-		t, g.Problem = noLeader, "no leader"
+		t, g.Problem, g.Cause = noLeader, "no leader", base.CauseNoLeader
 	case len(f.silent) > 0 && len(f.troubled) == 0:
-		t, g.Problem = degraded, f.causes()
+		t, g.Problem, g.Cause = degraded, f.causes(), base.CauseSilent
 	case len(f.troubled) > 0:
-		t, g.Problem = troubled, f.causes()
+		t, g.Problem, g.Cause = troubled, f.causes(), base.CauseUnhealthy
 	case len(s.Warnings) > 0:
-		t, g.Problem = warned, s.Warnings[0]
+		t = warned
+		g.Problem, g.Cause = warningsOf(&s.Status)[0].Parts()
 	case s.Unready != "":
-		t, g.Problem = lagging, s.Unready
+		t, g.Problem, g.Cause = lagging, s.Unready, s.UnreadyCause
 	case len(f.otherBytes) > 0:
-		t = differing
+		t, g.Cause = differing, base.CauseSnapshotsDiffer
 		g.Problem = "the snapshot bytes differ on " + strings.Join(f.otherBytes, ", ")
 	}
 	g.Level = t.level()
@@ -232,11 +234,11 @@ func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
 	for i, m := range all.Members {
 		in[m.State] = append(in[m.State], m.Address)
 		if m.State == StateSilent {
-			if phrase.OlderCopy.In(m.Problem) {
+			if m.Cause == base.CauseOlderCopy {
 				older = append(older, m.Address)
 			}
 		} else if m.ID == all.Asked {
-			all.Members[i].Warnings = slices.Sorted(maps.Keys(warnings))
+			all.Members[i].warn(warnings...)
 			all.Members[i].dropRepetition()
 		}
 	}
@@ -248,33 +250,34 @@ func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
 	if all.hasMixedVersions() && len(by[diverged]) > 0 {
 		all.Advice = slices.Insert(all.Advice, 0, changedDigest)
 	}
-	if slices.ContainsFunc(statuses, func(s replica.GroupStatus) bool { return phrase.OlderCopy.In(s.Stopped) }) {
+	if slices.ContainsFunc(statuses, func(s replica.GroupStatus) bool { return s.StoppedCause == base.CauseOlderCopy }) {
 		older = append(older, fmt.Sprint(self))
 	}
 	all.Advice = append(all.Advice, advice.Verify("host", older, advice.VerifyGroups)...)
-	for _, warning := range slices.Sorted(maps.Keys(warnings)) {
+	for _, warning := range warnings {
 		if hasRemedy(all.Advice, warning) {
-			warning, _ = health.CutRemedy(warning)
+			warning.Text, _ = health.CutRemedy(warning.Cause, warning.Text)
 		}
-		if !slices.ContainsFunc(all.Advice, func(line string) bool { return strings.Contains(line, warning) }) {
-			all.Advice = append(all.Advice, "This host: "+warning)
+		if !isSaid(all.Advice, warning.Text) {
+			all.Advice = append(all.Advice, "This host: "+warning.Text)
 		}
 	}
 	all.addNotices(healthy, statuses)
 	return all
 }
 
-// warningsOfHost returns a set of at most maxWarnings warnings of the groups, without repeating a remedy.
-func warningsOfHost(statuses []replica.GroupStatus) map[string]bool {
-	warnings := map[string]bool{}
+// warningsOfHost returns at most maxWarnings warnings of the groups, sorted, without repeating one or its remedy.
+func warningsOfHost(statuses []replica.GroupStatus) (warnings []base.Reason) {
+	var texts []string
 	for _, s := range statuses {
 		room := max(0, maxWarnings-len(warnings))
-		for _, warning := range s.Warnings[:min(len(s.Warnings), room)] {
-			if !hasRemedy(slices.Collect(maps.Keys(warnings)), warning) {
-				warnings[warning] = true
+		for _, warning := range warningsOf(&s.Status)[:min(len(s.Warnings), room)] {
+			if !slices.Contains(texts, warning.Text) && !hasRemedy(texts, warning) {
+				warnings, texts = append(warnings, warning), append(texts, warning.Text)
 			}
 		}
 	}
+	slices.SortFunc(warnings, func(a, b base.Reason) int { return cmp.Compare(a.Text, b.Text) })
 	return warnings
 }
 
@@ -286,6 +289,7 @@ func (all *Groups) addNotices(healthy []Group, statuses []replica.GroupStatus) {
 	}
 	if at := slices.IndexFunc(statuses, func(s replica.GroupStatus) bool { return s.Notice != "" }); at >= 0 {
 		all.Advice = append(all.Advice, statuses[at].Notice+".")
+		all.Notice, all.NoticeCauses = statuses[at].Notice, statuses[at].NoticeCauses
 	}
 }
 
@@ -306,7 +310,7 @@ func hostMembers(self uint64, statuses []replica.GroupStatus) []Member {
 				if m.Unfit {
 					state = StateUnfit
 				}
-				worst[m.ID] = Member{State: state, Problem: fmt.Sprintf("in group %d, %s", s.Group, m.Trouble)}
+				worst[m.ID] = Member{State: state, Problem: fmt.Sprintf("in group %d, %s", s.Group, m.Trouble), Cause: m.TroubleCause}
 			}
 		}
 	}
@@ -314,10 +318,10 @@ func hostMembers(self uint64, statuses []replica.GroupStatus) []Member {
 	for _, host := range hostsOf(statuses) {
 		m := Member{ID: ID(host.ID), Address: host.Address, Role: RoleHost, Groups: groups[host.ID], Leads: leads[host.ID]}
 		m.State = cmp.Or(worst[host.ID].State, StateUp)
-		m.Problem = worst[host.ID].Problem
+		m.Problem, m.Cause = worst[host.ID].Problem, worst[host.ID].Cause
 		if host.ID != self && !reachable(host) {
 			m.State = StateSilent
-			m.Problem = whySilent(host)
+			m.Problem, m.Cause = whySilent(host)
 			m.SilentSeconds = host.Silent.Seconds()
 		}
 		if lag, known := lags[host.ID]; known {

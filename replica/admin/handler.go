@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/cli/webpage"
-	"github.com/raft/raft/internal/replica/phrase"
 	"github.com/raft/raft/internal/sys/access"
 	"github.com/raft/raft/internal/sys/logqueue"
 	"github.com/raft/raft/replica"
@@ -251,7 +250,7 @@ func (h *handler) memberOf(r *http.Request) (m replica.AnyMember, group uint64, 
 	}
 	for _, g := range h.host.Status() {
 		if g.Group == group {
-			return nil, 0, errorf(CodeUnavailable, "group %d does not run on this host: %s", group, cmp.Or(g.Stopped, phrase.NotStarted))
+			return nil, 0, errorf(CodeUnavailable, "group %d does not run on this host: %s", group, cmp.Or(g.Stopped, "not started"))
 		}
 	}
 	return nil, 0, errorf(CodeNotFound, "there is no group %d on this host", group)

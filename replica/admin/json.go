@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/raft/raft/replica"
 )
 
 // ID is the id of a member, or the number of a group. In JSON it is a string of digits, because
@@ -37,7 +39,7 @@ const (
 )
 
 // Status describes a cluster, a group of a Host, or all groups of a Host. Its texts are human-readable, and may
-// change between releases.
+// change between releases. Programs read the [replica.Cause] beside a text.
 type Status struct {
 	// Asked is the id of the member or host that served this request.
 	Asked ID `json:"asked"`
@@ -50,6 +52,11 @@ type Status struct {
 	// tolerated. Advice says what to do, the most urgent first.
 	Summary string   `json:"summary"`
 	Advice  []string `json:"advice"`
+	// Cause is set if the member or host that served this request has stopped, or has not joined a cluster yet.
+	Cause replica.Cause `json:"cause,omitempty"`
+	// Notice and NoticeCauses are those of replica.Status, if the Advice includes that notice.
+	Notice       string          `json:"notice,omitempty"`
+	NoticeCauses []replica.Cause `json:"notice_causes,omitempty"`
 	// Split describes a split brain after a recovery, if any member reports one: see replica.Status.Split. It is
 	// empty in the Status of a whole Host.
 	Split string `json:"split,omitempty"`
@@ -78,7 +85,8 @@ type Status struct {
 	NeedsBootstrap bool `json:"needs_bootstrap,omitempty"`
 	// MustStay explains why the route ok-to-stop fails on the member or host that served this request, or is empty. For
 	// a whole Host, it is set only if the request has the parameter survey=true, because each group must be asked.
-	MustStay string `json:"must_stay,omitempty"`
+	MustStay      string        `json:"must_stay,omitempty"`
+	MustStayCause replica.Cause `json:"must_stay_cause,omitempty"`
 	// Locked explains why the client has read-only access: it is the error that a request to change the cluster would
 	// get with the same credentials. It is nil if the client may make changes.
 	Locked *Error `json:"locked,omitempty"`
@@ -118,8 +126,9 @@ type Member struct {
 	Address string `json:"address"`
 	Role    Role   `json:"role"`
 	State   State  `json:"state"`
-	// Problem explains a State other than StateUp.
-	Problem string `json:"problem,omitempty"`
+	// Problem explains a State other than StateUp. Cause is its code.
+	Problem string        `json:"problem,omitempty"`
+	Cause   replica.Cause `json:"cause,omitempty"`
 	// Version is the member's application version (replica.Config.Version), in decimal. It is set only while the
 	// members run different versions.
 	Version string `json:"version,omitempty"`
@@ -129,8 +138,9 @@ type Member struct {
 	// FilesMissing is replica.Status.FilesMissing. It is not set if this entry describes a whole multi-group host.
 	FilesMissing bool `json:"files_missing,omitempty"`
 	// Warnings lists the member's own warnings (replica.Status.Warnings), and its failing connections to other
-	// members.
-	Warnings []string `json:"warnings,omitempty"`
+	// members. WarningCauses has the code of each.
+	Warnings      []string        `json:"warnings,omitempty"`
+	WarningCauses []replica.Cause `json:"warning_causes,omitempty"`
 	// SilentSeconds is how long the member has been unresponsive, or 0 if that is not known.
 	SilentSeconds float64 `json:"silent_seconds,omitempty"`
 	// Lag is the number of committed entries that the member has not applied, or nil if that is not known. If this
@@ -201,8 +211,9 @@ type Groups struct {
 type Group struct {
 	Group ID    `json:"group"`
 	Level Level `json:"level"`
-	// Problem explains a Level other than OK.
-	Problem string `json:"problem,omitempty"`
+	// Problem explains a Level other than OK. Cause is its code.
+	Problem string        `json:"problem,omitempty"`
+	Cause   replica.Cause `json:"cause,omitempty"`
 	// Leader is the id of the group's leader, or 0. The fields after it have the same meaning as those with the same
 	// names in [Status] and [Log].
 	Leader    ID     `json:"leader"`

@@ -4,22 +4,24 @@ package admin
 
 import (
 	"context"
-	"errors"
+	"io"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/cli/advice"
-	"github.com/raft/raft/internal/replica/phrase"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/replica"
 )
 
 func TestAdviceDoesNotStartAnOlderCopy(t *testing.T) {
-	const absent, older = "nothing answers there", "member " + string(phrase.OlderCopy)
-	report := func(id uint64, errorOfB, errorOfC string) replica.Status {
+	absent, older := base.CauseUnreachable, base.CauseOlderCopy
+	report := func(id uint64, ofB, ofC base.Cause) replica.Status {
 		return replica.Status{ID: id, Leader: 1, Term: 2, Members: []replica.MemberStatus{
-			{ID: 1, Address: "a", Voter: true}, {ID: 2, Address: "b", Voter: true, LastError: errorOfB}, {ID: 3, Address: "c", Voter: true, LastError: errorOfC},
+			{ID: 1, Address: "a", Voter: true},
+			{ID: 2, Address: "b", Voter: true, LastError: string(ofB), LastErrorCause: ofB},
+			{ID: 3, Address: "c", Voter: true, LastError: string(ofC), LastErrorCause: ofC},
 		}}
 	}
 	for name, test := range map[string]struct {
@@ -29,7 +31,7 @@ func TestAdviceDoesNotStartAnOlderCopy(t *testing.T) {
 		"only the leader knows": {[]replica.Status{report(2, "", absent), report(1, "", older)}, "caused member c to stop.*with a new id", "Start member"},
 		"all others are older":  {[]replica.Status{report(1, older, older)}, "caused members b and c to stop.*older copies.*raftctl recover", "Start member|nothing is lost"},
 		"one is only down":      {[]replica.Status{report(1, absent, older)}, "Start member b again.*caused member c to stop", "nothing is lost"},
-		"one was recovered":     {[]replica.Status{report(1, absent, "it "+string(phrase.Recovered)+"; keep it stopped")}, "Start member b again.*Keep member c stopped", "Do not run a recovery"},
+		"one was recovered":     {[]replica.Status{report(1, absent, base.CauseRecoveredStopped)}, "Start member b again.*Keep member c stopped", "Do not run a recovery"},
 		"the cause is unknown":  {[]replica.Status{report(1, absent, absent)}, "Unless a restarted member stops.*older copies.*raftctl recover", "caused .* to stop"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -58,22 +60,22 @@ func (endedMember) Done() <-chan struct{} {
 
 func TestAdviceComparesStatesAfterAnOlderCopy(t *testing.T) {
 	// In members, v is a voter and n a non-voter. A capital has stopped for that cause.
-	report := func(members, cause string, leader uint64, spare int) replica.Status {
+	report := func(members string, cause base.Cause, leader uint64, spare int) replica.Status {
 		s := replica.Status{ID: 1, Leader: leader, Term: 2, Spare: spare}
 		for i, kind := range strings.ToLower(members) {
 			m := replica.MemberStatus{ID: uint64(i + 1), Address: string(rune('a' + i)), Voter: kind == 'v', NonVoter: kind == 'n', Active: true}
 			if kind != rune(members[i]) {
-				m.LastError = cause
+				m.LastError, m.LastErrorCause = "a text", cause
 			}
 			s.Members = append(s.Members, m)
 		}
 		return s
 	}
-	member := func(members string, leader uint64, spare int) func(string) Status {
-		return func(cause string) Status { return newView(report(members, cause, leader, spare), nil).describe() }
+	member := func(members string, leader uint64, spare int) func(base.Cause) Status {
+		return func(cause base.Cause) Status { return newView(report(members, cause, leader, spare), nil).describe() }
 	}
 	for name, test := range map[string]struct {
-		status func(cause string) Status
+		status func(cause base.Cause) Status
 		says   string
 	}{
 		"a voter":            {member("vvV", 1, 0), advice.VerifyNow},
@@ -81,17 +83,19 @@ func TestAdviceComparesStatesAfterAnOlderCopy(t *testing.T) {
 		"during an election": {member("vvV", 0, 0), advice.VerifyLater},
 		"no majority":        {member("vVV", 1, -1), advice.VerifyLater},
 		"one state is left":  {member("vN", 1, 0), advice.VerifyLater},
-		"the member itself":  {func(cause string) Status { return survey(t.Context(), endedMember{err: errors.New(cause)}) }, advice.VerifyLater},
-		"another host": {func(cause string) Status {
+		"the member itself": {func(cause base.Cause) Status {
+			return survey(t.Context(), endedMember{err: base.WithCause(cause, base.AsDataLoss(io.EOF))})
+		}, advice.VerifyLater},
+		"another host": {func(cause base.Cause) Status {
 			return describeHost(1, []replica.GroupStatus{{Group: 1, Status: report("vvV", cause, 1, 0)}}).Status
 		}, advice.VerifyGroups},
-		"the host itself": {func(cause string) Status {
-			return describeHost(1, []replica.GroupStatus{{Group: 1, Stopped: cause}}).Status
+		"the host itself": {func(cause base.Cause) Status {
+			return describeHost(1, []replica.GroupStatus{{Group: 1, Stopped: "a text", StoppedCause: cause}}).Status
 		}, advice.VerifyGroups},
 	} {
 		t.Run(name, func(t *testing.T) {
-			require.Contains(t, strings.Join(test.status("member "+string(phrase.OlderCopy)).Advice, " "), test.says)
-			require.NotContains(t, strings.Join(test.status("nothing answers there").Advice, " "), "verify")
+			require.Contains(t, strings.Join(test.status(base.CauseOlderCopy).Advice, " "), test.says)
+			require.NotContains(t, strings.Join(test.status(base.CauseUnreachable).Advice, " "), "verify")
 		})
 	}
 }

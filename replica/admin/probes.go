@@ -7,40 +7,44 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/raft/raft/internal/replica/phrase"
+	"github.com/raft/raft/internal/replica/base"
+	"github.com/raft/raft/internal/sys/access"
 	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/replica"
 )
 
-// A verdict is the response to a probe. Anyone may read it, so it is one of these constants, and never a text from a
+// A verdict is the response to a probe. Anyone may read it, so it is one of these values, and never a text from a
 // status or an error: those may hold addresses, paths and the program's data.
-type verdict string
+type verdict struct {
+	cause replica.Cause
+	text  string
+}
 
-const (
-	passed verdict = "ok"
+var (
+	passed = verdict{"", "ok"}
 
-	memberClosed   verdict = "this member is closed, or is shutting down"
-	memberRemoved  verdict = "this member was removed from the cluster"
-	memberFailed   verdict = "this member has stopped after a failure: see its logging output"
-	needsBootstrap verdict = "this member has no data, and has found no cluster: check its volume and the other servers. " +
-		`Only a new cluster needs "raftctl bootstrap"`
-	notJoined      verdict = "this member has not joined a cluster yet: see its status"
-	twoClusters    verdict = "two clusters exist: see the status"
-	memberDiverged verdict = "this member may have another state than most members: see its status"
-	filesMissing   verdict = "files that a restart needs are missing: take a backup, and see the status"
-	logFull        verdict = "this member's log cannot grow: check its disk space"
-	memberUnfit    verdict = "this member is unhealthy: see its status"
-	leaderUnknown  verdict = "this member knows no leader: see its status"
-	notCaughtUp    verdict = "this member is catching up, or is not ready for another reason: see its status"
-	notLeader      verdict = "this member is not the leader"
-	stillNeeded    verdict = "the others cannot do without this member now: see the status"
+	memberClosed   = verdict{base.CauseClosed, "this member is closed, or is shutting down"}
+	memberRemoved  = verdict{base.CauseRemoved, "this member was removed from the cluster"}
+	memberFailed   = verdict{base.CauseFailed, "this member has stopped after a failure: see its logging output"}
+	needsBootstrap = verdict{base.CauseNeedsBootstrap, "this member has no data, and has found no cluster: check its volume and the other servers. " +
+		`Only a new cluster needs "raftctl bootstrap"`}
+	notJoined      = verdict{base.CauseJoining, "this member has not joined a cluster yet: see its status"}
+	twoClusters    = verdict{base.CauseSplit, "two clusters exist: see the status"}
+	memberDiverged = verdict{base.CauseDiverged, "this member may have another state than most members: see its status"}
+	filesMissing   = verdict{base.CauseFilesMissing, "files that a restart needs are missing: take a backup, and see the status"}
+	logFull        = verdict{base.CauseDiskFull, "this member's log cannot grow: check its disk space"}
+	memberUnfit    = verdict{base.CauseUnhealthy, "this member is unhealthy: see its status"}
+	leaderUnknown  = verdict{base.CauseNoLeader, "this member knows no leader: see its status"}
+	notCaughtUp    = verdict{base.CauseCatchingUp, "this member is catching up, or is not ready for another reason: see its status"}
+	notLeader      = verdict{base.CauseNotLeader, "this member is not the leader"}
+	stillNeeded    = verdict{base.CauseNeeded, "the others cannot do without this member now: see the status"}
 
-	hostClosed      verdict = "this host is closed"
-	allGroupsFailed verdict = "all groups of this host have failed: see its status"
-	noGroups        verdict = "this host has no groups"
-	noGroupReady    verdict = "no group of this host has a leader and is ready: see its status"
-	groupsAwaited   verdict = "this host is waiting for groups to start or to catch up: see its status"
-	groupStopped    verdict = "this group does not run on this host: see its status"
+	hostClosed      = verdict{base.CauseClosed, "this host is closed"}
+	allGroupsFailed = verdict{base.CauseFailed, "all groups of this host have failed: see its status"}
+	noGroups        = verdict{base.CauseNoGroups, "this host has no groups"}
+	noGroupReady    = verdict{base.CauseNoLeader, "no group of this host has a leader and is ready: see its status"}
+	groupsAwaited   = verdict{base.CauseCatchingUp, "this host is waiting for groups to start or to catch up: see its status"}
+	groupStopped    = verdict{base.CauseGroupStopped, "this group does not run on this host: see its status"}
 )
 
 // fixedErrors replace the messages of errors on the routes of probes and metrics. CodeNotFound names only a group number.
@@ -49,7 +53,7 @@ var fixedErrors = map[Code]string{
 		"and on a Host, leader needs the parameter group=N",
 	CodeToken:       `this request needs the admin token, in the header "Authorization: Bearer TOKEN"`,
 	CodeForbidden:   "this request is not authorized: a request for the status gives the cause",
-	CodeUnavailable: string(groupStopped),
+	CodeUnavailable: groupStopped.text,
 }
 
 // withFixedText returns an error with the code of err, and without any free text.
@@ -64,9 +68,10 @@ func withFixedText(err error) *Error {
 func (v verdict) send(w http.ResponseWriter) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	if v != passed {
+		w.Header().Set(access.CauseHeader, string(v.cause))
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
-	fmt.Fprintln(w, v)
+	fmt.Fprintln(w, v.text)
 }
 
 // judge returns the verdict of the function that applies to a request.
@@ -81,7 +86,7 @@ func (h *handler) judge(r *http.Request, ofHost func() verdict, ofMember func(m 
 	case errorOf(err).Code == CodeUnavailable:
 		return groupStopped, nil
 	}
-	return "", err
+	return verdict{}, err
 }
 
 // asProbe makes a route that sends the verdict of a function.
@@ -128,16 +133,13 @@ func (h *handler) hostHealth() verdict {
 }
 
 func hasFailed(g replica.GroupStatus) bool {
-	return g.Stopped != "" &&
-		g.Stopped != phrase.NotStarted &&
-		g.Stopped != phrase.Closed &&
-		!phrase.Removed.In(g.Stopped)
+	return g.Stopped != "" && !slices.Contains([]replica.Cause{base.CauseNotStarted, base.CauseClosed, base.CauseRemoved}, g.StoppedCause)
 }
 
 func (h *handler) getReady(_ http.ResponseWriter, r *http.Request) (verdict, error) {
 	onlyLeader := r.URL.Query().Has("leader")
 	if onlyLeader && h.wholeHost(r) {
-		return "", &Error{Code: CodeInvalid}
+		return verdict{}, &Error{Code: CodeInvalid}
 	}
 	return h.judge(r, h.checkHost, func(m replica.AnyMember, _ uint64) verdict {
 		s := m.Status()
@@ -211,7 +213,7 @@ func isReady(g replica.GroupStatus) bool { return g.Stopped == "" && g.Unready =
 func isAwaited(g replica.GroupStatus) bool {
 	_, t := assess(g)
 	serious := slices.Contains([]trouble{stopped, waiting, noMajority, tooFewFit, diverged}, t)
-	if g.Unready == phrase.LongWithoutLeader || (g.Stopped != phrase.NotStarted && serious) {
+	if g.UnreadyCause == base.CauseLongLeaderless || (g.StoppedCause != base.CauseNotStarted && serious) {
 		return false
 	}
 	return !isReady(g)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
@@ -58,6 +59,7 @@ func TestReadyNamesTheFactWithoutTheText(t *testing.T) {
 			w := c.get("ready")
 			assert.Equal(t, http.StatusServiceUnavailable, w.Code, says)
 			assert.Contains(t, w.Body.String(), says)
+			assert.Contains(t, base.Causes(), base.Cause(w.Header().Get("Raft-Cause")), says)
 			assert.NotRegexp(t, `planted|[/0-9]`, w.Body.String()+c.get("health").Body.String(), says)
 		}
 	}

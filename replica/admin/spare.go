@@ -3,13 +3,10 @@ package admin
 import (
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/replica"
 )
-
-// reservedStop is in a Status.Notice that names a reserved stop. That text never comes from another process.
-const reservedStop = "Permission to stop"
 
 // whyNoSpare continues the words "tolerates no failure". It returns "" if failed voters are the whole reason. fit
 // has the ids of the others. The first report is that of the asked member.
@@ -23,7 +20,7 @@ func whyNoSpare(spare, voters int, fit []uint64, reports ...replica.Status) stri
 		return ", because it has only two voters"
 	case len(fit) <= voters/2+1:
 		return ""
-	case strings.Contains(reports[0].Notice, reservedStop):
+	case slices.Contains(reports[0].NoticeCauses, base.CauseStopReserved):
 		return ", because a member has reserved a stop"
 	case !slices.ContainsFunc(reports, func(r replica.Status) bool { return r.Leader != 0 }):
 		return ", because no leader is known"

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/raft/raft/internal/cli/advice"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/health"
-	"github.com/raft/raft/internal/replica/phrase"
 	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/replica"
@@ -28,7 +28,7 @@ func (h *handler) getStatus(w http.ResponseWriter, r *http.Request) error {
 		s = h.hostStatus(h.host.Status(), who).Status
 		if r.URL.Query().Get("survey") == "true" {
 			liftDeadlines(w)
-			s.MustStay = h.hostMustStayInTurn(r.Context())
+			s.MustStay, s.MustStayCause = h.hostMustStayInTurn(r.Context()).Parts()
 		}
 	} else {
 		m, group, err := h.memberOf(r)
@@ -46,12 +46,12 @@ func (h *handler) getStatus(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// ended returns why a member has ended, or "".
-func ended(m replica.AnyMember) string {
+// ended returns why a member has ended, or nil.
+func ended(m replica.AnyMember) error {
 	if notify.IsClosed(m.Done()) {
-		return cmp.Or(private.Conceal(m.Err()), replica.ErrClosed).Error()
+		return cmp.Or(private.Conceal(m.Err()), replica.ErrClosed)
 	}
-	return ""
+	return nil
 }
 
 // survey asks all members, and describes their cluster.
@@ -61,15 +61,16 @@ func (admitted audience) survey(ctx context.Context, m replica.AnyMember) Status
 	v := look(ctx, m)
 	own, why := v.own, ended(m)
 	if own.Removed {
-		why = replica.ErrRemoved.Error()
+		why = replica.ErrRemoved
 	}
-	if why != "" {
+	if why != nil {
 		s := Status{
 			Asked: ID(own.ID), Level: Critical, Summary: "This member has stopped", Members: []Member{},
-			Advice: []string{"This member has stopped: " + why + ". Ask another member about the cluster."},
+			Advice: []string{"This member has stopped: " + why.Error() + ". Ask another member about the cluster."},
+			Cause:  base.CauseOfEnd(why),
 		}
 		s.Advice = append(s.Advice, admitted.quote("The", m.Status().MachineError)...)
-		if phrase.OlderCopy.In(why) {
+		if s.Cause == base.CauseOlderCopy {
 			s.Advice = append(s.Advice, advice.Verify("member", []string{fmt.Sprint(own.ID)}, advice.VerifyLater)...)
 		}
 		return s
@@ -78,7 +79,9 @@ func (admitted audience) survey(ctx context.Context, m replica.AnyMember) Status
 	for i, member := range s.Members {
 		s.Members[i].dropRepetition()
 		if said := v.report(uint64(member.ID)); said != nil {
-			s.Members[i].Warnings = append(s.Members[i].Warnings, admitted.quote("its", said.MachineError)...)
+			for _, sentence := range admitted.quote("its", said.MachineError) {
+				s.Members[i].warn(base.Because(base.CauseMachineError, sentence))
+			}
 		}
 	}
 	return s
@@ -90,15 +93,19 @@ func (v *view) withSplit(s Status) Status {
 		s.Level = Critical
 		s.Summary = "Two clusters exist. In this one: " + s.Summary
 		s.Split = v.reports[at].Split
+		s.Notice, s.NoticeCauses = "", nil
 		s.Advice = []string{fmt.Sprintf("Member %s says: %s.", v.members.name(v.reports[at].ID), v.reports[at].Split)}
 	}
 	return s
 }
 
 // whySilent explains why a member does not answer.
-func whySilent(m replica.MemberStatus) string {
-	return cmp.Or(m.LastError, "the member does not answer, although no connection has failed: "+
-		"its process may be hung or may not be running this group, or the network may drop packets")
+func whySilent(m replica.MemberStatus) (string, replica.Cause) {
+	if m.LastError != "" {
+		return m.LastError, m.LastErrorCause
+	}
+	return "the member does not answer, although no connection has failed: " +
+		"its process may be hung or may not be running this group, or the network may drop packets", base.CauseSilent
 }
 
 func (v *view) describe() Status {
@@ -112,10 +119,12 @@ func (v *view) describe() Status {
 		Advice:   []string{},
 		Members:  []Member{},
 	}
+	s.MustStayCause = v.own.MustStayCause
 	s.Empty, s.NeedsBootstrap = isEmpty(v.own), v.own.NeedsBootstrap
 	if v.own.Waiting != "" || len(v.members) == 0 {
 		s.Level = Critical
 		s.Summary = "This member has not joined a cluster yet"
+		s.Cause = cmp.Or(v.own.WaitingCause, base.CauseJoining)
 		s.Advice = append(s.Advice, "This member is waiting to join: "+cmp.Or(v.own.Waiting, "no cluster has added it yet"))
 	}
 	for _, known := range sortedByAddress(v.members) {
@@ -154,6 +163,7 @@ func (v *view) describe() Status {
 	}
 	if v.own.Notice != "" {
 		s.Advice = append(s.Advice, v.own.Notice+".")
+		s.Notice, s.NoticeCauses = v.own.Notice, v.own.NoticeCauses
 	}
 	return s
 }
@@ -193,7 +203,7 @@ func (v *view) adviceAfterOlderCopy(s *Status) []string {
 	for _, m := range s.Members {
 		if m.State != StateSilent {
 			running++
-		} else if phrase.OlderCopy.In(m.Problem) {
+		} else if m.Cause == base.CauseOlderCopy {
 			older = append(older, v.members.name(uint64(m.ID)))
 		}
 	}
@@ -226,9 +236,9 @@ func (v *view) majority(members []Member) advice.Cluster {
 		} else {
 			fit = append(fit, known.ID)
 		}
-		if m.State == StateSilent && phrase.OlderCopy.In(m.Problem) {
+		if m.State == StateSilent && m.Cause == base.CauseOlderCopy {
 			c.Older = append(c.Older, name)
-		} else if m.State == StateSilent && phrase.Recovered.In(m.Problem) {
+		} else if m.State == StateSilent && (m.Cause == base.CauseRecovered || m.Cause == base.CauseRecoveredStopped) {
 			c.Recovered = append(c.Recovered, name)
 		}
 	}
@@ -250,8 +260,8 @@ func (v *view) judged(id uint64) (m replica.MemberStatus) {
 }
 
 // withRemedy adds what to do to a replica.MemberStatus.Trouble.
-func withRemedy(trouble string) string {
-	return strings.TrimSuffix(trouble+": "+health.Remedy(trouble), ": ")
+func withRemedy(trouble string, cause replica.Cause) string {
+	return strings.TrimSuffix(trouble+": "+health.Remedy(cause), ": ")
 }
 
 // noteTwoVoters advises a third voter. The level of a Host's group stays, because its program chooses its size.
@@ -304,16 +314,17 @@ func (v *view) member(known replica.MemberStatus) Member {
 	m.Differs = seen.Differs && !seen.Diverged && !seen.Disputed
 	if said == nil && v.heardBy(known.ID) == nil {
 		m.State = StateSilent
-		m.Problem = whySilent(seen)
+		m.Problem, m.Cause = whySilent(seen)
 		m.SilentSeconds = seen.Silent.Seconds()
 		return m
 	}
 	judged := v.judged(known.ID)
 	if said == nil && !seen.Outdated && !judged.Unfit {
-		m.Warnings = []string{"the member did not respond to the status query. It may have just failed or started, " +
-			"or be unreachable only from the member that you asked: check the status again"}
+		m.warn(base.Because(base.CauseSilent, "the member did not respond to the status query. It may have just failed or started, "+
+			"or be unreachable only from the member that you asked: check the status again"))
 	} else if said != nil {
-		m.Warnings = slices.Concat(said.Warnings, v.brokenLinks(said))
+		m.warn(warningsOf(said)...)
+		m.warn(v.brokenLinks(said)...)
 		m.FilesMissing = said.FilesMissing
 		m.Usage = usageOf(said.Usage)
 		m.Log = &Log{
@@ -324,24 +335,24 @@ func (v *view) member(known replica.MemberStatus) Member {
 	m.Lag = lagOf(known.ID, v.report(v.leader), said)
 	switch {
 	case seen.Diverged:
-		m.State = StateDiverged
+		m.State, m.Cause = StateDiverged, base.CauseDiverged
 		m.Problem = "the member's state differed from that of other members at the last comparison, so it refuses reads and commands"
 	case seen.Disputed:
-		m.State = StateDiverged
+		m.State, m.Cause = StateDiverged, base.CauseDiverged
 		m.Problem = "the member's state differed from that of another one at the last comparison; it still serves, " +
 			"because too few voters took part to decide which is right"
 	case said != nil && said.Waiting != "":
-		m.State, m.Problem = StateWaiting, said.Waiting
+		m.State, m.Problem, m.Cause = StateWaiting, said.Waiting, said.WaitingCause
 	case judged.Unfit && m.Role != RoleJoining:
-		m.State, m.Problem = StateUnfit, judged.Trouble
+		m.State, m.Problem, m.Cause = StateUnfit, judged.Trouble, judged.TroubleCause
 	case m.Lag != nil && *m.Lag > lagLimit:
-		m.State = StateLagging
+		m.State, m.Cause = StateLagging, base.CauseBehind
 		m.Problem = advice.Number(*m.Lag) + " entries behind"
 	case m.Role == RoleJoining: // it is expected to lack entries
 	case judged.Trouble != "":
-		m.State, m.Problem = StateImpaired, judged.Trouble
+		m.State, m.Problem, m.Cause = StateImpaired, judged.Trouble, judged.TroubleCause
 	case said != nil && said.Unready != "" && v.leader != 0:
-		m.State, m.Problem = StateUnready, said.Unready
+		m.State, m.Problem, m.Cause = StateUnready, said.Unready, said.UnreadyCause
 	}
 	return m
 }
@@ -350,24 +361,24 @@ func (v *view) member(known replica.MemberStatus) Member {
 func (v *view) observations(id uint64) (seen replica.MemberStatus) {
 	for _, r := range v.reports {
 		by, _ := roster(r.Members).byID(id)
-		seen.LastError = cmp.Or(seen.LastError, by.LastError)
 		seen.Silent = cmp.Or(seen.Silent, by.Silent)
 		seen.Diverged = seen.Diverged || by.Diverged
 		seen.Disputed = seen.Disputed || by.Disputed
 		seen.Outdated = seen.Outdated || by.Outdated
 		seen.Differs = seen.Differs || by.Differs
-		if phrase.OlderCopy.In(by.LastError) {
-			seen.LastError = by.LastError // only an auditor of the later writes knows this cause
+		if seen.LastError == "" || by.LastErrorCause == base.CauseOlderCopy { // only an auditor of the later writes knows that cause
+			seen.LastError, seen.LastErrorCause = by.LastError, by.LastErrorCause
 		}
 	}
 	return seen
 }
 
 // brokenLinks describes the connections that fail from a member to others that are up.
-func (v *view) brokenLinks(from *replica.Status) (broken []string) {
+func (v *view) brokenLinks(from *replica.Status) (broken []base.Reason) {
 	for _, to := range from.Members {
 		if to.LastError != "" && (v.report(to.ID) != nil || v.heardBy(to.ID) != nil) {
-			broken = append(broken, fmt.Sprintf("it cannot reach member %s, which is running: %s", v.members.name(to.ID), to.LastError))
+			text := fmt.Sprintf("it cannot reach member %s, which is running: %s", v.members.name(to.ID), to.LastError)
+			broken = append(broken, base.Because(base.CauseBrokenLink, text))
 		}
 	}
 	return broken
@@ -387,7 +398,7 @@ func roleOf(m replica.MemberStatus, leader uint64) Role {
 
 // refusesUs reports whether a member runs, and does not accept the asked one as a part of its cluster.
 func refusesUs(m replica.MemberStatus) bool {
-	return phrase.OtherDir.Ends(m.LastError) || phrase.Recovered.Ends(m.LastError)
+	return m.LastErrorCause == base.CauseOtherDirectory || m.LastErrorCause == base.CauseRecovered
 }
 
 func (v *view) remedies() advice.Remedies {
@@ -426,7 +437,7 @@ func adviceOn(m Member, undecided bool) string {
 			"the state machine's Apply, and then replace the member. " + beforeFixingApply
 	case m.State == StateWaiting:
 		return "has not joined the cluster yet: " + m.Problem
-	case m.State == StateSilent && (m.Role == RoleJoining || m.Role == RoleNonVoter) && phrase.OlderCopy.In(m.Problem):
+	case m.State == StateSilent && (m.Role == RoleJoining || m.Role == RoleNonVoter) && m.Cause == base.CauseOlderCopy:
 		return "stopped because its data directory is an older copy. Put the newer directory back, or remove the member. " +
 			"It is not needed for a majority."
 	case m.State == StateSilent && m.Role == RoleJoining:
@@ -437,9 +448,9 @@ func adviceOn(m Member, undecided bool) string {
 		return "lacks files that it needs for a restart. Restart no member, take a backup now, and then read " +
 			"https://github.com/raft/raft/blob/main/docs/operate/disasters.md#files-were-deleted-under-a-running-member"
 	case m.State == StateUnfit:
-		return "is running, but counts as failed: " + withRemedy(m.Problem)
+		return "is running, but counts as failed: " + withRemedy(m.Problem, m.Cause)
 	case m.State == StateImpaired:
-		return "still counts as available, but " + withRemedy(m.Problem)
+		return "still counts as available, but " + withRemedy(m.Problem, m.Cause)
 	case m.State == StateUnready:
 		return "is not ready: " + m.Problem + ". Restart no other member until it is."
 	case m.State == StateLagging && m.Role != RoleJoining:
@@ -458,10 +469,10 @@ func (v *view) adviceOnMembers(members []Member, undecided bool) []string {
 			voters = append(voters, name)
 		}
 		if text := adviceOn(m, undecided); text != "" {
-			all.add(name, " "+text)
+			all.add(name, m.Cause, " "+text)
 		}
-		for _, warning := range m.Warnings {
-			all.add(name, ": "+warning)
+		for i, warning := range m.Warnings {
+			all.add(name, m.WarningCauses[i], ": "+warning)
 		}
 	}
 	return all.sentences(voters)

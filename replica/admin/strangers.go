@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/sys/notify"
 )
 
@@ -28,7 +29,7 @@ type strangers struct {
 
 type sharedCheck struct {
 	number uint64
-	why    string
+	why    base.Reason
 }
 
 func newStrangers() *strangers {
@@ -36,19 +37,19 @@ func newStrangers() *strangers {
 }
 
 // share returns the result of a check that has begun after this call. All requests that waited for it get that result.
-func (s *strangers) share(ctx context.Context, subject stopSubject, check stopCheck) string {
+func (s *strangers) share(ctx context.Context, subject stopSubject, check stopCheck) base.Reason {
 	tooOld := s.begun.Load()
 	select {
 	case s.turn <- struct{}{}:
 		defer func() { <-s.turn }()
 	case <-ctx.Done():
-		return ctx.Err().Error()
+		return unchecked(ctx.Err())
 	}
 	if last := s.last[subject]; last.number > tooOld {
 		return last.why
 	}
 	if err := notify.Sleep(ctx, time.Until(s.next)); err != nil {
-		return err.Error()
+		return unchecked(err)
 	}
 	number, began := s.begun.Add(1), time.Now()
 	why := check(context.WithoutCancel(ctx)) // others need the result, and a survey has its own time limit

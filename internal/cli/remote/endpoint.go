@@ -14,6 +14,8 @@ import (
 	"path"
 	"strings"
 
+	"github.com/raft/raft/internal/replica/base"
+	"github.com/raft/raft/internal/replica/oldtext"
 	"github.com/raft/raft/internal/sys/access"
 	"github.com/raft/raft/replica/admin"
 )
@@ -76,7 +78,7 @@ func (e *Endpoint) Send(ctx context.Context, route string, parameters url.Values
 	}
 	if reason := strings.TrimSpace(string(text)); response.StatusCode == http.StatusServiceUnavailable && reason != "" &&
 		strings.HasPrefix(response.Header.Get("Content-Type"), "text/plain") {
-		return nil, &Unavailable{reason}
+		return nil, &Unavailable{Reason: reason, Cause: base.Cause(response.Header.Get(access.CauseHeader))}
 	}
 	return nil, fmt.Errorf("unexpected HTTP status %q: %w", response.Status, e.causeOf(response))
 }
@@ -111,7 +113,10 @@ func (e *Endpoint) causeOf(response *http.Response) error {
 }
 
 // Unavailable is the status 503 with a text, as a probe gives it.
-type Unavailable struct{ Reason string }
+type Unavailable struct {
+	Reason string
+	Cause  base.Cause // empty for release 0.14, and for a proxy
+}
 
 func (u *Unavailable) Error() string { return `the response is "503 Service Unavailable": ` + u.Reason }
 
@@ -169,7 +174,30 @@ func (e *Endpoint) Call(ctx context.Context, route string, parameters url.Values
 	if err == nil && json.Unmarshal(text, result) != nil {
 		err = fmt.Errorf("the response is not the expected JSON: %w", ErrNoHandler)
 	}
+	fillCauses(result)
 	return err
+}
+
+// fillCauses translates the texts in a response that a handler of 0.14 sends without a cause.
+func fillCauses(response any) {
+	switch r := response.(type) {
+	case *admin.Groups:
+		fillCauses(&r.Status)
+		for i, g := range r.Groups {
+			r.Groups[i].Cause = oldtext.Status(g.Problem, g.Cause)
+		}
+	case *admin.Status:
+		for i, m := range r.Members {
+			translate := oldtext.Status
+			if m.State == admin.StateSilent {
+				translate = oldtext.Connection
+			}
+			r.Members[i].Cause = translate(m.Problem, m.Cause)
+			if len(m.WarningCauses) == 0 {
+				r.Members[i].WarningCauses = oldtext.Warnings(m.Warnings, nil)
+			}
+		}
+	}
 }
 
 func (e *Endpoint) status(ctx context.Context) (status admin.Status, err error) {

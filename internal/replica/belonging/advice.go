@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/raft/raft/internal/replica/base"
-	"github.com/raft/raft/internal/replica/phrase"
 )
 
 // This file has the texts for operators. It decides nothing.
@@ -89,7 +88,7 @@ func (s *State) Unreachable() []string {
 // troubles describes each of these members that cannot be reached.
 func (s *State) troubles(members []uint64) (all []string) {
 	for _, id := range members {
-		if trouble := s.Trouble(id); id != s.self() && trouble != "" {
+		if trouble := s.Trouble(id).Text; id != s.self() && trouble != "" {
 			all = append(all, fmt.Sprintf("member %d cannot be reached (%s)", id, trouble))
 		}
 	}
@@ -208,7 +207,7 @@ func (s *State) LostMajority() string {
 // explainRejection returns the error of a new member whose id belongs to another directory.
 func explainRejection(why error) error {
 	err := fmt.Errorf("%w: %w", base.ErrIdentity, why)
-	if phrase.BothRun.In(err.Error()) {
+	if base.CauseOf(why) == base.CauseDuplicateID {
 		return fmt.Errorf("%w, and do not replace any member. %s", err, SecondProcessAdvice)
 	}
 	return err

@@ -112,6 +112,8 @@ func (s *script) ask(name string, args []string) string {
 		return fmt.Sprint(s.MayFetch(f.Remote, f.Cluster))
 	case "Delays":
 		return fmt.Sprint(s.Delays(s.parseAddition(args)))
+	case "Trouble":
+		return s.Trouble(s.number(args[0])).Text
 	case "Phase":
 		return phaseNames[s.Phase()]
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -70,16 +71,17 @@ func (s *State) noteOccupant(f *wire.Frame) {
 	}
 }
 
-// Trouble returns why a member cannot be reached, or "".
-func (s *State) Trouble(id uint64) string {
-	trouble := s.world.Contact(id).Trouble
-	if s.peers == nil || trouble == "" {
+// Trouble returns why a member cannot be reached, if that is known.
+func (s *State) Trouble(id uint64) base.Reason {
+	contact := s.world.Contact(id)
+	trouble := base.Because(contact.Cause, contact.Trouble)
+	if s.peers == nil || trouble.Text == "" {
 		return trouble
 	}
 	other, found := s.peers.occupants[s.world.Members().Addresses[id]]
 	if !found || s.world.Now() >= other.at+answerTicks {
 		return trouble
 	}
-	return fmt.Sprintf("its server runs member %d, whose data directory belongs to another cluster: "+
-		"put the right directory back, or follow the advice in the status of that server", other.id)
+	return base.Because(base.CauseOtherCluster, fmt.Sprintf("its server runs member %d, whose data directory belongs to another cluster: "+
+		"put the right directory back, or follow the advice in the status of that server", other.id))
 }

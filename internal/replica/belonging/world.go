@@ -3,6 +3,7 @@ package belonging
 import (
 	"log/slog"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
@@ -71,6 +72,8 @@ type Contact struct {
 	// Trouble says why no connection works, and what to do. It is empty if no reason is known. For the
 	// host itself, it may say where the host listens.
 	Trouble string
+	// Cause is that of the Trouble with another host.
+	Cause base.Cause
 	// NoBulk says why the bulk lane does not connect, although the control lane is Connected.
 	NoBulk string
 	// TooOld: the trouble is that the version of the other host is refused.

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/raft/raft/internal/replica/disk"
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/oldtext"
 	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/sys/oserr"
 )
@@ -60,7 +60,7 @@ func (m Marks) Read(kind string) (cause, err error) {
 	if line = bytes.Trim(line, "\x00"); len(line) == 0 {
 		return errors.New("the corruption was detected before the last restart"), nil
 	}
-	return engine.StoredCause(string(line)), nil
+	return oldtext.MarkerError(string(line)), nil
 }
 
 // Has reports whether a mark is known to exist.

@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/comparison"
 	"github.com/raft/raft/internal/replica/health"
@@ -24,7 +25,7 @@ const (
 	copyUnknown copyKind = iota // the member has not responded
 	copyIntact
 	copyNew     // the member is still being added
-	copyLacking // it has diverged, or needs a snapshot. It may be the best copy all the same
+	copyLacking // it has diverged, needs a snapshot, or reports an unknown cause. It may be the best copy all the same
 	copyCorrupt
 )
 
@@ -128,7 +129,7 @@ func (g *Group) copyOf(v *health.View, m *health.Member) copyKind {
 		return copyNew
 	case said.Flawed || signs.Has(health.Damaged):
 		return copyCorrupt
-	case diverged:
+	case diverged, base.UnknownCause(said.WarningCauses...) != "", base.UnknownCause(said.UnreadyCause) != "":
 		return copyLacking
 	case m.ID != v.Self && m.Answer == nil:
 		return copyUnknown

@@ -7,7 +7,8 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/replica/phrase"
+	"github.com/raft/raft/internal/replica/base"
+	"github.com/raft/raft/internal/replica/oldtext"
 )
 
 // A member that finds its data wrong halts at once: it takes no frames and no ticks, and its calls wait. It ends
@@ -52,7 +53,8 @@ func (e *Engine) halt(g *Group, why error) {
 // WentBack halts all members, because the directory of this host is an older copy.
 func (e *Engine) WentBack(proof error) {
 	if e.losses.host == nil {
-		e.losses.host = fmt.Errorf("%w: %w, so it may have forgotten votes and commands. %s", raft.ErrDataLoss, proof, olderAdvice)
+		e.losses.host = fmt.Errorf("%w: %w, so it may have forgotten votes and commands. %s",
+			raft.ErrDataLoss, base.WithCause(base.CauseOlderCopy, proof), olderAdvice)
 		e.out.Effects = append(e.out.Effects, StoreLoss{Why: e.losses.host})
 	}
 }
@@ -91,5 +93,8 @@ func (l StoredLoss) Error() string {
 
 // Is matches raft.ErrDataLoss, and raft.ErrTwoHistories if the error of the earlier run did.
 func (l StoredLoss) Is(target error) bool {
-	return target == raft.ErrDataLoss || target == raft.ErrTwoHistories && phrase.TwoHistories.In(string(l))
+	return target == raft.ErrDataLoss || target == raft.ErrTwoHistories && l.Code() == base.CauseTwoHistories
 }
+
+// Code returns the cause of the error of the earlier run.
+func (l StoredLoss) Code() base.Cause { return oldtext.Loss(string(l)) }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/raft/raft/internal/replica/phrase"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/sys/oserr"
 )
 
@@ -37,12 +37,12 @@ func (d *Corruption) Alone() error {
 
 func (f *flaw) explain() string {
 	if !f.lasts() {
-		return fmt.Sprintf("%s cannot be read (%v), so calls that need it fail: check its disk", phrase.Flawed, f.cause)
+		return fmt.Sprintf("a part of its state cannot be read (%v), so calls that need it fail: check its disk", f.cause)
 	}
-	return fmt.Sprintf("%s is corrupt (%v), so calls that need it fail until another member can supply an intact snapshot: "+
-		"check this member's disk, and start the other members. If no member is intact, restore a backup "+
+	return fmt.Sprintf("a part of its state is corrupt (%v), so calls that need it fail until another member can supply "+
+		"an intact snapshot: check this member's disk, and start the other members. If no member is intact, restore a backup "+
 		"(in a new cluster, unless a majority of the members is still ready); or, "+
-		"to keep the writes made since the backup, %s", phrase.Flawed, f.cause, salvage)
+		"to keep the writes made since the backup, %s", f.cause, salvage)
 }
 
 // refusal returns the error of a call that does not wait for the repair.
@@ -51,48 +51,50 @@ func (m *repairing) refusal() error {
 }
 
 // explain says what a damaged member waits for.
-func (m *repairing) explain(n *node, s *snapshots, unsynced int) string {
-	return fmt.Sprintf("the state of this member is corrupt (%v), and %s", m.work.corruption.Cause, m.work.outlook(n, s, unsynced))
+func (m *repairing) explain(n *node, s *snapshots, unsynced int) base.Reason {
+	cause, outlook := m.work.outlook(n, s, unsynced)
+	return base.Because(cause, fmt.Sprintf("the state of this member is corrupt (%v), and %s", m.work.corruption.Cause, outlook))
 }
 
-func (w *repairWork) outlook(n *node, s *snapshots, unsynced int) string {
+func (w *repairWork) outlook(n *node, s *snapshots, unsynced int) (base.Cause, string) {
 	const wait = ": wait for the repair, and check this member's disk"
 	switch {
 	case w.file != nil && n.engine.full != nil && !n.engine.own.Obstructed: // the snapshot waits for any entries that the log has refused
-		return "it is restoring a snapshot from another member, but its disk is full: if this persists, " + s.adviseRoom(unsynced, 0, w.file.Size)
+		return base.CauseRepairNeedsSpace,
+			"it is restoring a snapshot from another member, but its disk is full: if this persists, " + s.adviseRoom(unsynced, 0, w.file.Size)
 	case !w.restoring && w.unrestored != nil && oserr.NoRoom(w.corruption.Cause):
-		return "it has an intact snapshot, but lacks the disk space to restore it: " + s.adviseRoom(unsynced, 0, w.unrestored.Size) +
-			". If the state needs more space than its snapshot, free that much more"
+		return base.CauseRepairNeedsSpace, "it has an intact snapshot, but lacks the disk space to restore it: " +
+			s.adviseRoom(unsynced, 0, w.unrestored.Size) + ". If the state needs more space than its snapshot, free that much more"
 	case w.restoring || w.file != nil || w.countsOnUnrestored(n, s) && !w.rejected:
-		return "it is restoring a snapshot from another member" + wait
+		return base.CauseCorrupt, "it is restoring a snapshot from another member" + wait
 	case n.engine.own.Obstructed:
-		return "it cannot take a snapshot from another member while its log cannot grow"
+		return base.CauseCorrupt, "it cannot take a snapshot from another member while its log cannot grow"
 	case w.tooLarge != nil && s.fetching == nil && w.mayFindDonor(n):
-		return "it lacks the disk space for a snapshot from another member: " + s.adviseRoom(unsynced, w.tooLarge.Size, w.tooLarge.Size)
+		return base.CauseRepairNeedsSpace,
+			"it lacks the disk space for a snapshot from another member: " + s.adviseRoom(unsynced, w.tooLarge.Size, w.tooLarge.Size)
 	}
 	var reasons []string
 	for _, id := range n.others() {
 		name := nameOf(n.members)(id)
 		if id == w.donor && w.answers[id] == willing {
-			return "it is receiving a snapshot from member " + name + wait
+			return base.CauseCorrupt, "it is receiving a snapshot from member " + name + wait
 		} else if why := prospectTexts[w.answers[id]]; why != "" {
 			reasons = append(reasons, fmt.Sprintf("member %s %s", name, why))
 		}
 	}
 	if len(reasons) < max(1, len(n.others())) {
-		return "it is asking the other members for a snapshot" + wait
+		return base.CauseCorrupt, "it is asking the other members for a snapshot" + wait
 	}
 	if w.unrestored != nil {
 		reasons = append(reasons, "this member keeps a snapshot that it could not restore yet, and tries again, also at each start")
 	}
-	return fmt.Sprintf("no member can supply an intact snapshot; %s. If this persists, stop this member, %s; "+
+	return base.CauseCorrupt, fmt.Sprintf("no member can supply an intact snapshot; %s. If this persists, stop this member, %s; "+
 		"or use Recover on an intact member, which loses the log entries that it lacks; or restore a backup in a new cluster",
 		strings.Join(reasons, "; "), w.corruption.Remedies())
 }
 
 // adviseRoom says how much disk space a repair needs: for the bytes to fetch, for the state if the machine restores it
-// to disk, for the entries that the log has refused, and for its next files. The text must not end with a remedy of
-// package health, or package admin would omit it as a repetition.
+// to disk, for the entries that the log has refused, and for its next files.
 func (s *snapshots) adviseRoom(unsynced int, toFetch, state int64) string {
 	const mib = 1 << 20
 	bytes := toFetch + int64(unsynced) + littleRoom

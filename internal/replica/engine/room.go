@@ -55,14 +55,15 @@ func obstructed(format string, args ...any) error {
 }
 
 // explainFull returns the warning of a member whose log cannot grow.
-func (e *Engine) explainFull() string {
+func (e *Engine) explainFull() base.Reason {
 	if IsMissing(e.full) {
-		return e.full.Error()
+		return base.Because(base.CauseFilesMissing, e.full.Error())
 	}
 	if e.own.Obstructed { // the error has its own remedy
-		return fmt.Sprintf("%v; this member refuses commands until its log can grow again", e.full)
+		return base.Because(base.CauseLogBlocked, fmt.Sprintf("%v; this member refuses commands until its log can grow again", e.full))
 	}
-	return fmt.Sprintf("%v: make room on the disk; this member refuses commands until it has free disk space", e.full)
+	return base.Because(base.CauseDiskFull,
+		fmt.Sprintf("%v: make room on the disk; this member refuses commands until it has free disk space", e.full))
 }
 
 // freeLog frees disk space. A restart needs only the newest snapshot and the log after it, so

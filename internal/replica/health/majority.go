@@ -3,8 +3,9 @@ package health
 import (
 	"fmt"
 	"slices"
+	"strings"
 
-	"github.com/raft/raft/internal/replica/phrase"
+	"github.com/raft/raft/internal/replica/base"
 )
 
 // Verdict is the answer of the guard for changes of the members.
@@ -124,8 +125,9 @@ func (v *View) FullDisks() (ids []uint64, tooMany bool) {
 // Answer is what a member says of itself when it is surveyed.
 type Answer struct {
 	Signs Signs `json:",omitzero"`
-	// Lags says why it could not help a majority at once, or is empty.
-	Lags string `json:",omitzero"`
+	// Lags says why it could not help a majority at once, or is empty. Any reason counts, whatever its cause.
+	Lags      string     `json:",omitzero"`
+	LagsCause base.Cause `json:",omitzero"`
 	// Misses are the members with which it has no link.
 	Misses []uint64 `json:",omitzero"`
 	// Voters and Outgoing are those of its View.
@@ -146,7 +148,8 @@ func (a *Answer) NeedsProof(first *Answer, goal uint64) bool {
 
 // Answer returns the answer of this member.
 func (s *State) Answer(v *View) *Answer {
-	a := &Answer{Lags: s.lags(v, 0), Voters: v.Voters, Outgoing: v.Outgoing, Stored: v.Own.Stored, Handed: v.Own.Handed}
+	a := &Answer{Voters: v.Voters, Outgoing: v.Outgoing, Stored: v.Own.Stored, Handed: v.Own.Handed}
+	a.Lags, a.LagsCause = s.lags(v, 0).Parts()
 	if a.Lags == "" || v.leads() {
 		a.Change = v.Own.Change
 	}
@@ -200,12 +203,12 @@ func (v *View) team(chosen func(*Member) bool) (team []*Member) {
 	}
 }
 
-// MustStay returns why this member may not stop, or "" if the others are a fit majority without it. name returns what
+// MustStay returns why this member may not stop, unless the others are a fit majority without it. name returns what
 // people call a member.
-func (s *State) MustStay(v *View, name func(id uint64) string) string {
+func (s *State) MustStay(v *View, name func(id uint64) string) base.Reason {
 	self := v.Member(v.Self)
 	if len(v.Voters) == 0 {
-		return "this member does not know the cluster's membership yet"
+		return base.Because(base.CauseJoining, "this member does not know the cluster's membership yet")
 	}
 	team := v.team(func(m *Member) bool { return m != self && s.obstacle(v, m) == "" })
 	inTeam := func(m *Member) bool { return slices.Contains(team, m) }
@@ -219,16 +222,16 @@ func (s *State) MustStay(v *View, name func(id uint64) string) string {
 	for _, voters := range halves {
 		matters := slices.Contains(voters, v.Self) || len(voters) > 0 && (self == nil || self.Joining)
 		if margin := v.marginOf(voters, inTeam); matters && margin < 0 {
-			return s.explainShortage(v, voters, margin, inTeam, name)
+			return base.Because(base.CauseNeeded, s.explainShortage(v, voters, margin, inTeam, name))
 		}
 	}
 	if s.hasOnlyGoodState(v) {
-		return "other members have a corrupt state, and need this member to repair it"
+		return base.Because(base.CauseLastCopy, "other members have a corrupt state, and need this member to repair it")
 	}
 	if v.Surveyed && (v.votes(v.Self) || self == nil || self.Joining) && s.isChanging(v) {
-		return "a membership change or leader change is in progress: try again in a moment"
+		return base.Because(base.CauseChanging, "a membership change or leader change is in progress: try again in a moment")
 	}
-	return ""
+	return base.Reason{}
 }
 
 func (s *State) hasOnlyGoodState(v *View) (needed bool) {
@@ -269,7 +272,7 @@ func (s *State) obstacle(v *View, m *Member) string {
 	case m.Answer != nil && m.Answer.Unproven:
 		return "it has not stored the latest commands yet"
 	case m.Answer != nil:
-		return phrase.OfOther(m.Answer.Lags)
+		return strings.Replace(m.Answer.Lags, "this member", "it", 1)
 	case v.Surveyed:
 		return Silent.Cause()
 	case m.Host.Departs():

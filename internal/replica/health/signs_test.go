@@ -4,6 +4,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/raft/raft/internal/replica/base"
+	"github.com/raft/raft/internal/replica/oldtext"
 )
 
 // The status of a member of the last release has these texts in place of its signs.
@@ -32,10 +35,41 @@ func TestReleasedCausesAreRecognized(t *testing.T) {
 	} {
 		present, remedy := signs.Describe()
 		assert.Equal(t, cause, present)
-		assert.Equal(t, remedy, Remedy(cause))
+		code := oldtext.Status(cause, "")
+		assert.Equal(t, signs.Reason().Cause, code)
+		assert.Equal(t, remedy, Remedy(code))
 		for _, form := range []string{remedy, SharedRemedy(remedy)} {
-			before, found := CutRemedy(cause + ": " + form)
+			before, found := CutRemedy(code, cause+": "+form)
 			assert.Equal(t, []string{cause, remedy}, []string{before, found})
 		}
+	}
+}
+
+func TestEachTextHasItsCodeAndRemedy(t *testing.T) {
+	for _, row := range texts {
+		assert.Equal(t, row.code, oldtext.Status(row.cause, ""), row.cause)
+		assert.Equal(t, row.remedy, Remedy(row.code), row.cause)
+	}
+}
+
+func TestLongWithoutLeaderKeepsItsReleasedText(t *testing.T) {
+	v := &View{Now: forgetTicks, Self: 1, Voters: []uint64{1}, Members: []Member{{ID: 1, Host: &Host{}}}}
+	why := new(State).lags(v, 0)
+	assert.Equal(t, base.Because(base.CauseLongLeaderless, "this member knows no leader, and has not for a long time"), why)
+	assert.Equal(t, why.Cause, oldtext.Status(why.Text, ""))
+}
+
+func TestMemberMustStayIfAnotherLagsForAnUnknownCause(t *testing.T) {
+	for answer, want := range map[*Answer]base.Cause{
+		{}: "",
+		{Lags: "it is new", LagsCause: "of-a-later-release"}: base.CauseNeeded,
+		{Lags: "it is old"}: base.CauseNeeded,
+	} {
+		v := &View{Self: 1, Leader: 1, Voters: []uint64{1, 2, 3}, Surveyed: true, Members: []Member{
+			{ID: 1, Host: &Host{}},
+			{ID: 2, Host: &Host{met: true}, Heard: true, Answer: &Answer{}},
+			{ID: 3, Host: &Host{met: true}, Heard: true, Answer: answer},
+		}}
+		assert.Equal(t, want, new(State).MustStay(v, func(uint64) string { return "" }).Cause, answer.Lags)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/transport"
 	"github.com/raft/raft/internal/sys/certchain"
 	"github.com/raft/raft/internal/sys/notify"
@@ -112,9 +113,9 @@ func (h *Host) watchCertificate() {
 }
 
 // warnings implements engine.Config.Warnings.
-func (h *Host) warnings() []string {
+func (h *Host) warnings() []base.Reason {
 	if why := h.certificate.Load().warning(); why != "" {
-		return []string{why}
+		return []base.Reason{base.Because(base.CauseCertificateEnds, why)}
 	}
 	return nil
 }

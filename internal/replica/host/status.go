@@ -11,7 +11,6 @@ import (
 	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/kernel"
-	"github.com/raft/raft/internal/replica/phrase"
 	"github.com/raft/raft/internal/replica/private"
 )
 
@@ -40,19 +39,21 @@ func (h *Host) Status() []engine.GroupStatus {
 }
 
 func (h *Host) stoppedStatus(group uint64, err error) engine.GroupStatus {
-	return engine.GroupStatus{Group: group, Stopped: whyStopped(err), Status: engine.Status{ID: h.cfg.ID, MachineError: private.In(err)}}
+	s := engine.GroupStatus{Group: group, Status: engine.Status{ID: h.cfg.ID, MachineError: private.In(err)}}
+	s.Stopped, s.StoppedCause = whyStopped(err).Parts()
+	return s
 }
 
 // whyStopped describes why a group does not run, given the error that has ended it or kept it from
 // starting. If there is no such error, the group was not started.
-func whyStopped(err error) string {
+func whyStopped(err error) base.Reason {
 	switch {
 	case err == nil:
-		return phrase.NotStarted
+		return base.Because(base.CauseNotStarted, "not started")
 	case errors.Is(err, base.ErrClosed):
-		return phrase.Closed
+		return base.Because(base.CauseClosed, "closed")
 	default:
-		return err.Error()
+		return base.Because(base.CauseOfEnd(err), err.Error())
 	}
 }
 

@@ -115,7 +115,8 @@ func (h *Host) serve(conn net.Conn, g *wire.Greeting, checks bool) error {
 	}
 	h.mu.Unlock()
 	if m == nil || !m.mayFetch(h.Greeter().Sender(g), g.Cluster) {
-		return wire.WriteGreeting(conn, wire.Answer{Refused: fmt.Sprintf("no group %d with member %d", g.Snapshot.Group, g.From)})
+		why := fmt.Sprintf("no group %d with member %d", g.Snapshot.Group, g.From)
+		return wire.WriteGreeting(conn, wire.Answer{Cause: string(base.CauseRefused), Refused: why})
 	}
 	served := make(chan struct{})
 	defer close(served)

@@ -11,10 +11,11 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/datadir"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
-	"github.com/raft/raft/internal/replica/phrase"
+	"github.com/raft/raft/internal/replica/oldtext"
 	"github.com/raft/raft/raftlog"
 )
 
@@ -65,7 +66,8 @@ func ReadOwner(dir string) (Owner, error) {
 		return Owner{}, unlessLost(err)
 	}
 	record := me.Get()
-	return Owner{ID: record.ID, TwoHistories: phrase.TwoHistories.In(record.Lost[0]) || phrase.TwoHistories.In(record.Older)}, nil
+	twoHistories := oldtext.Loss(record.Lost[0]) == base.CauseTwoHistories || oldtext.Loss(record.Older) == base.CauseTwoHistories
+	return Owner{ID: record.ID, TwoHistories: twoHistories}, nil
 }
 
 // LogSummary describes the log in a data directory. It is zero if the log is missing or corrupt.

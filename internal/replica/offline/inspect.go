@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/datadir"
 	"github.com/raft/raft/internal/replica/engine"
-	"github.com/raft/raft/internal/replica/phrase"
 	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/raftlog"
@@ -21,7 +21,7 @@ func Inspect(dir string) (all []engine.GroupStatus, err error) {
 				s, err := storedStatus(me, log.Group(id))
 				group := engine.GroupStatus{Group: id, Status: s}
 				if errors.Is(err, raft.ErrDataLoss) {
-					group.Stopped = err.Error()
+					group.Stopped, group.StoppedCause = err.Error(), base.CauseOfEnd(err)
 					group.Status = engine.Status{ID: s.ID}
 				} else if err != nil {
 					return fmt.Errorf("group %d: %w", id, err)
@@ -34,18 +34,30 @@ func Inspect(dir string) (all []engine.GroupStatus, err error) {
 	return all, err
 }
 
+// markWarnings begin the warnings about marks. Raftctl of 0.14 matches them in a report.
+var markWarnings = []struct {
+	kind    string
+	cause   base.Cause
+	warning string
+}{
+	{datadir.MarkCorrupt, base.CauseCorrupt, "its state is damaged"},
+	{datadir.MarkFlawed, base.CauseFlawed, "a part of its state is damaged"},
+}
+
 func storedStatus(me *datadir.Identity, log *raftlog.Group) (engine.Status, error) {
 	s := engine.Status{ID: me.Get().ID}
 	if err := me.Get().Check(log.ID()); err != nil {
 		s.Warnings = []string{err.Error()} // the log may still be the best one for Recover
+		s.WarningCauses = []base.Cause{base.CauseOfEnd(err)}
 	}
-	for _, mark := range []struct{ kind, warning string }{{datadir.MarkCorrupt, string(phrase.Damaged)}, {datadir.MarkFlawed, string(phrase.Flawed) + " is damaged"}} {
+	for _, mark := range markWarnings {
 		cause, err := me.Marks(log.ID()).Read(mark.kind)
 		if err != nil {
 			return s, err
 		}
 		if cause != nil {
 			s.Warnings = append(s.Warnings, fmt.Sprintf("%s (%v): if possible, run Recover on another member instead", mark.warning, cause))
+			s.WarningCauses = append(s.WarningCauses, mark.cause)
 			s.MachineError = private.In(cause)
 			s.Flawed = mark.kind == datadir.MarkFlawed
 			break

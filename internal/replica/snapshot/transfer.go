@@ -87,16 +87,16 @@ func (d *Dir) Serve(conn net.Conn, req *wire.SnapshotRequest, checks bool) error
 // refuse answers a request for a file that cannot be sent. After a refusal, the member offers another snapshot.
 // Without an answer, the receiver tries again.
 func refuse(conn net.Conn, req *wire.SnapshotRequest, err error) error {
-	why := fmt.Sprintf("the snapshot at index %d cannot be read", req.Index)
+	cause, why := base.CauseRefused, fmt.Sprintf("the snapshot at index %d cannot be read", req.Index)
 	switch {
 	case oserr.NoDescriptors(err), errors.Is(err, fs.ErrClosed): // a closed file was just replaced
 		return err
 	case errors.Is(err, fs.ErrNotExist):
 		why = fmt.Sprintf("no snapshot at index %d", req.Index)
 	case errors.Is(err, base.ErrSnapshotCorrupt):
-		why = "the snapshot is corrupt"
+		cause, why = base.CauseCorrupt, "the snapshot is corrupt"
 	}
-	return errors.Join(err, wire.WriteGreeting(conn, wire.Answer{Refused: why}))
+	return errors.Join(err, wire.WriteGreeting(conn, wire.Answer{Cause: string(cause), Refused: why}))
 }
 
 // Dial connects to the host that has a snapshot, and exchanges greetings.

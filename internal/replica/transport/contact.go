@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/belonging"
-	"github.com/raft/raft/internal/replica/phrase"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -235,15 +235,15 @@ func (c *contact) describe() belonging.Contact {
 		}
 		return known
 	case len(o.causes) == 1:
-		return belonging.Contact{Trouble: o.causes[0].String(), TooOld: isTooOld(o.causes[0].err)}
+		return belonging.Contact{Trouble: o.causes[0].String(), Cause: o.causes[0].code(), TooOld: isTooOld(o.causes[0].err)}
 	case len(o.causes) == 0 && !o.since.IsZero() && time.Since(o.since) >= slowAfter:
-		return belonging.Contact{Trouble: cause{err: errSlow, remedy: remedySilent}.String()}
+		return belonging.Contact{Trouble: cause{err: errSlow, remedy: remedySilent}.String(), Cause: base.CauseUnreachable}
 	}
 	var all []string
 	for _, why := range o.causes {
 		all = append(all, fmt.Sprintf("at %s: %v", why.address, why))
 	}
-	return belonging.Contact{Trouble: strings.Join(all, "; ")}
+	return belonging.Contact{Trouble: strings.Join(all, "; "), Cause: codeOfAll(o.causes)}
 }
 
 // compareAddress warns if the connection leads to an address that only the other host has named.
@@ -301,7 +301,9 @@ func (c *contact) amend(g *wire.Greeting, a *wire.Answer, stored bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if a.OtherDir && c.answer != nil {
-		a.Refused += fmt.Sprintf(", and a member with that id has just responded at %s: %s", c.address, phrase.BothRun)
+		a.Refused += fmt.Sprintf(", and a member with that id has just responded at %s: "+
+			"if both run, give this one an ID of its own", c.address)
+		a.Cause = string(base.CauseDuplicateID)
 	}
 	if a.Refused != "" {
 		return
@@ -315,11 +317,11 @@ func (c *contact) amend(g *wire.Greeting, a *wire.Answer, stored bool) {
 	case stored && connectedToOtherCopy:
 		c.copies.refused = g.Run
 		c.addresses.retract(g.Address)
-		*a = wire.Answer{Version: a.Version, Refused: fmt.Sprintf(
+		*a = wire.Answer{Version: a.Version, Cause: string(base.CauseDuplicateID), Refused: fmt.Sprintf(
 			"two processes run as member %d, with copies of the same data directory: keep the one at %s, stop the other, "+
 				"and move its copy aside", c.id, c.address)}
 	case stored && refusedBefore && !slices.Contains(c.addresses.list, g.Address):
-		*a = wire.Answer{Version: a.Version, Refused: fmt.Sprintf(
+		*a = wire.Answer{Version: a.Version, Cause: string(base.CauseDuplicateID), Refused: fmt.Sprintf(
 			"two processes have run as member %d, and the connecting one has an outdated copy of the data directory: stop it, "+
 				"and start the other again", c.id)}
 	case c.addresses.claimed:

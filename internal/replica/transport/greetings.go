@@ -4,8 +4,9 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/belonging"
-	"github.com/raft/raft/internal/replica/phrase"
+	"github.com/raft/raft/internal/replica/oldtext"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -53,15 +54,20 @@ func (e *Events) Refusing(g *wire.Greeting, a *wire.Answer, mistaken error) {
 	}
 }
 
-var errRecovered = fmt.Errorf("it %s", phrase.Recovered)
+var errRecovered = base.WithCause(base.CauseRecovered, errors.New("it was recovered, and goes on without this member"))
 
-// Refusal returns an error if an answer allows no connection.
+// refusalIn returns the text of a refusal as an error with its cause.
+func refusalIn(a *wire.Answer) error {
+	return base.WithCause(oldtext.Refusal(a.Refused, base.Cause(a.Cause)), errors.New(a.Refused))
+}
+
+// Refusal returns an error if an answer allows no connection. It has a base.Cause.
 func Refusal(host uint64, address string, a *wire.Answer) error {
 	switch {
 	case a.Recovered:
 		return fmt.Errorf("%w %d at %s: %w", wire.ErrRefused, host, address, errRecovered)
 	case a.Refused != "":
-		return fmt.Errorf("%w %d at %s: %s", wire.ErrRefused, host, address, a.Refused)
+		return fmt.Errorf("%w %d at %s: %w", wire.ErrRefused, host, address, refusalIn(a))
 	}
 	return nil
 }
@@ -73,7 +79,7 @@ func (e *Events) DialFailed(host uint64, address string, refusal *wire.Answer, e
 		return err
 	}
 	if refusal.Successor {
-		err = errors.New(refusal.Refused)
+		err = refusalIn(refusal)
 	}
 	if refusal.OtherDir {
 		e.Refused(host, address, err)
@@ -94,7 +100,7 @@ func Reconfirm(greeter *wire.Greeter, there *wire.Remote) (ok bool) {
 func IdentityOf(answer *wire.Answer, err error) belonging.Identity {
 	switch {
 	case answer != nil && answer.Refused != "":
-		return unidentified(errors.New("the host at that address refuses the connection: "+answer.Refused), "")
+		return unidentified(errors.New("the host at that address refuses the connection: "+answer.Refused), noRemedy)
 	case err != nil:
 		return unidentified(err, remedyOfGreeting(err))
 	case answer.ID == 0:
@@ -103,6 +109,6 @@ func IdentityOf(answer *wire.Answer, err error) belonging.Identity {
 	return belonging.Identity{ID: answer.ID, Address: answer.Address, NonVoter: answer.NonVoter}
 }
 
-func unidentified(err error, remedy string) belonging.Identity {
+func unidentified(err error, remedy base.Reason) belonging.Identity {
 	return belonging.Identity{Trouble: cause{err: err, remedy: remedy}.String()}
 }

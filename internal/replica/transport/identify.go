@@ -56,10 +56,10 @@ func (t *Transport) Ask(ctx context.Context, address string, slow func(belonging
 	defer context.AfterFunc(t.ctx, cancel)()
 	if !t.cfg.Usable(address) {
 		return unidentified(fmt.Errorf("this member's configuration does not allow "+
-			"connecting to %q", address), "check that address, and set TLS or Plaintext on all members")
+			"connecting to %q", address), unreachable("check that address, and set TLS or Plaintext on all members"))
 	}
 	if err := t.ctx.Err(); err != nil {
-		return unidentified(err, "")
+		return unidentified(err, noRemedy)
 	}
 	connector := &connector{dialer: t.dialer}
 	defer connector.stop()

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/internal/sys/checked"
 	"github.com/raft/raft/internal/sys/notify"
@@ -199,13 +200,13 @@ func (l *listener) notGreeted(conn net.Conn, err error) error {
 	case errors.As(err, &certificate):
 		l.transport.rejected(conn.RemoteAddr(), err)
 	case errors.As(err, &plain) && plain.Conn != nil && wire.BeginsGreeting(plain.RecordHeader):
-		return wire.WriteGreeting(plain.Conn, wire.Answer{Refused: "the connecting member has no TLS, " +
-			"but the receiving member requires it: " + remedyMixedTLS})
+		return wire.WriteGreeting(plain.Conn, wire.Answer{Cause: string(base.CauseTLSMismatch),
+			Refused: "the connecting member has no TLS, but the receiving member requires it: " + setTLSOnAll})
 	case errors.Is(err, wire.ErrTLS):
-		return wire.WriteGreeting(conn, wire.Answer{Refused: "this member has no TLS configured, " +
+		return wire.WriteGreeting(conn, wire.Answer{Cause: string(base.CauseTLSMismatch), Refused: "this member has no TLS configured, " +
 			"but received a TLS connection"}) // the handshake then fails with a clear error
 	case isTooOld(err):
-		return wire.WriteGreeting(conn, wire.Answer{Version: wire.ProtocolVersion, Refused: err.Error()})
+		return wire.WriteGreeting(conn, wire.Answer{Version: wire.ProtocolVersion, Cause: string(base.CauseTooOld), Refused: err.Error()})
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -64,7 +65,8 @@ func (t *Transport) turnAway(conn net.Conn, g *wire.Greeting, why error) error {
 		t.warnOnce(string(cert.Signature), "refusing a connection because of its certificate", "remote", fmt.Sprint(conn.RemoteAddr()),
 			"subject", fmt.Sprintf("%.300s", cert.Subject), "why", why.Error())
 	}
-	return errors.Join(why, wire.WriteGreeting(conn, wire.Answer{Version: wire.ProtocolVersion, Refused: why.Error()}))
+	answer := wire.Answer{Version: wire.ProtocolVersion, Cause: string(base.CauseCertificate), Refused: why.Error()}
+	return errors.Join(why, wire.WriteGreeting(conn, answer))
 }
 
 // Refusal returns why this host has refused a certificate of its CA within the last minute, or "".

@@ -5,8 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
-
-	"github.com/raft/raft/internal/replica/phrase"
 )
 
 // A directory can go back in time, as with a restored image of a virtual machine. Its member has then forgotten
@@ -131,8 +129,8 @@ func (h *Greeter) compare(host uint64, dirID string, heard Extent, proves bool) 
 	if heard.Synced <= own {
 		return nil
 	}
-	proof := fmt.Errorf("member %d %s: member %d has heard of later writes by that member, which are "+
-		"missing from this copy of the data directory", h.Self.ID, phrase.OlderCopy, host)
+	proof := fmt.Errorf("member %d runs on an older copy of its directory: member %d has heard of later writes by that member, "+
+		"which are missing from this copy of the data directory", h.Self.ID, host)
 	if proves {
 		h.Extents.WentBack(proof)
 	}

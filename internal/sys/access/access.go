@@ -21,6 +21,9 @@ const TicketHeader = "Raft-Ticket"
 // has guessed a URL does not send its token to another cluster by mistake.
 const ClusterHeader = "Raft-Cluster"
 
+// CauseHeader is in the response of a probe that fails, with the code of its cause.
+const CauseHeader = "Raft-Cause"
+
 // ClusterMark tells clusters apart without showing their ids.
 func ClusterMark(cluster string) string {
 	sum := SumOf(cluster)

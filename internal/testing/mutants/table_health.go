@@ -125,7 +125,7 @@ var tableHealth = []Mutant{
 		Number: "364b", Name: "ready-although-unreachable", File: healthDir + "ready.go",
 		Change:   "A member is ready although a voter cannot connect to it.",
 		Expected: rules(TrueStatus),
-		Old:      `why != "" || !v.votes(v.Self)`,
+		Old:      `why.Cause != "" || !v.votes(v.Self)`,
 		New:      `true`,
 	},
 	{

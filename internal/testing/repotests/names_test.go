@@ -13,6 +13,7 @@ import (
 // Users still run and read those releases, so add to this list, but never remove from it.
 var fixedNames = []string{
 	"docs/README.md",
+	"docs/errors.md",
 	"docs/upgrading.md#repair-a-stored-confstate",
 	"docs/core/configuration-changes.md",
 	"docs/core/contract.md",

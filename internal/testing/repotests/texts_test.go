@@ -76,7 +76,7 @@ func TestSourceSearchesNoTextOfAnError(t *testing.T) {
 		}
 		return nil
 	}))
-	assert.ElementsMatch(t, slices.Collect(maps.Keys(readersOfErrors)), readers, "give the cause a type, or see package phrase")
+	assert.ElementsMatch(t, slices.Collect(maps.Keys(readersOfErrors)), readers, "give the cause a type, or a base.Cause")
 }
 
 func TestSearchesOfErrorsAreFound(t *testing.T) {

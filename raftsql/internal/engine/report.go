@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/raftsql/internal/turn"
 	"github.com/raft/raft/replica"
 )
@@ -41,7 +42,7 @@ func BlameFullDisks(s replica.Status, err error) error {
 	for _, m := range s.Members {
 		if m.Voter && m.Full {
 			full = append(full, m.ID)
-			obstructed = obstructed || m.Trouble == logCannotGrow
+			obstructed = obstructed || m.TroubleCause == base.CauseLogBlocked
 		} else if m.Voter {
 			withRoom++
 		}
@@ -54,9 +55,6 @@ func BlameFullDisks(s replica.Status, err error) error {
 	}
 	return fmt.Errorf("%w; %w on members %v", err, replica.ErrFull, full)
 }
-
-// logCannotGrow is the MemberStatus.Trouble of a member that is Full, but has disk space. That text never changes.
-const logCannotGrow = "its log cannot grow"
 
 // obstructedError names members. It matches replica.ErrFull, but does not call their disks full.
 type obstructedError struct{ ids []uint64 }
@@ -82,12 +80,12 @@ func (e *Engine) waitError(ctx context.Context, what string, lock turn.Lock) err
 }
 
 // Warnings reports a small disk and an overload, and names the holder of a long transaction.
-func (e *Engine) Warnings(s replica.Status) (all []string) {
+func (e *Engine) Warnings(s replica.Status) (all []base.Reason) {
 	all = e.diskWarnings()
 	e.update(func() {
 		if e.writer.Overloaded(time.Now()) {
-			all = append(all, "transactions miss their deadlines while they wait for the write lock: "+
-				"send fewer write transactions, or make them shorter")
+			all = append(all, base.Because(base.CauseOverloaded, "transactions miss their deadlines while they wait for the write lock: "+
+				"send fewer write transactions, or make them shorter"))
 		}
 	})
 	q := e.queue(turn.Writing)
@@ -96,9 +94,10 @@ func (e *Engine) Warnings(s replica.Status) (all []string) {
 	if q.Busy < longTransaction || mayBeOutdated {
 		return all
 	}
-	return append(all, fmt.Sprintf("%s has held the write lock in one transaction for %v, and all other writers must wait. "+
+	text := fmt.Sprintf("%s has held the write lock in one transaction for %v, and all other writers must wait. "+
 		"Unless that is a migration, look for a missing Commit or Rollback",
-		nameOf(s, q.Holder().Member), q.Busy.Round(time.Second)))
+		nameOf(s, q.Holder().Member), q.Busy.Round(time.Second))
+	return append(all, base.Because(base.CauseLongTransaction, text))
 }
 
 // Progress logs every five seconds how many bytes it has got.

@@ -12,7 +12,7 @@ import (
 
 func TestOnlyFullDisksAreBlamedAsFull(t *testing.T) {
 	for signs, want := range map[health.Signs]string{health.Full: "the disk is full", health.Full | health.Obstructed: "cannot grow"} {
-		s := replica.Status{Members: []replica.MemberStatus{{ID: 1, Voter: true, Full: true, Trouble: signs.Cause()}}}
+		s := replica.Status{Members: []replica.MemberStatus{{ID: 1, Voter: true, Full: true, TroubleCause: signs.Reason().Cause}}}
 		err := BlameFullDisks(s, context.DeadlineExceeded)
 		require.ErrorIs(t, err, replica.ErrFull)
 		require.ErrorContains(t, err, want)

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/replica"
@@ -218,12 +219,12 @@ func (e *Engine) RoomWarning(room int64) string {
 	return fmt.Sprintf(form, InMiB(Advised(size)-room), InMiB(size), advice)
 }
 
-func (e *Engine) diskWarnings() (all []string) {
+func (e *Engine) diskWarnings() (all []base.Reason) {
 	if warning := e.RoomWarning(e.rooms.own.Load()); warning != "" {
-		all = append(all, warning)
+		all = append(all, base.Because(base.CauseDiskSmall, warning))
 	}
 	if err := e.machine.shortage.err(); err != nil {
-		all = append(all, err.Error())
+		all = append(all, base.Because(base.CauseDiskFull, err.Error()))
 	}
 	return all
 }

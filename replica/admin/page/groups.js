@@ -9,8 +9,9 @@ import {count} from './figures.js';
 // part is the part of the list that the page asks for.
 export const part = {offset: 0, limit: 100};
 
-// causeOf leaves out the indexes and durations, which differ between groups with the same problem.
-const causeOf = (g) => g.level + (g.problem ?? '').replace(/entry \d+|\d+ of \d+|for \d[\d.hms]*/g, '');
+// The texts of these causes have indexes and durations, which differ between groups with the same problem.
+const varying = ['catching-up', 'stalled', 'stalled-catching-up', 'slow-apply', 'disk-busy'];
+const causeOf = (g) => g.level + (varying.includes(g.cause) ? g.cause : g.problem ?? '');
 
 function tile(g, leader) {
   const commands = rate((s) => s.groups.find((other) => other.group === g.group)?.applied || undefined);
@@ -20,11 +21,11 @@ function tile(g, leader) {
 }
 
 function heading(groups, paged, advice) {
-  const [{level, problem, group}] = groups;
+  const [{level, problem, cause, group}] = groups;
   const example = groups.some((g) => g.problem !== problem) ? `as in group ${group}: ` : '';
-  const cause = /: it.*: /.test(problem) ? withoutRemedy(problem, {advice}) : problem ?? ''; // as in "address: its disk hangs: remedy"
+  const text = ['unhealthy', 'no-majority'].includes(cause) && problem.split(': ').length > 2 ? withoutRemedy(problem, {advice}) : problem ?? ''; // as in "address: its disk hangs: remedy"
   return el('h3', {}, chip(level === 'ok' ? 'healthy' : level, level), ' ',
-    el('b', {}, `${number(groups.length)} ${groups.length === 1 ? 'group' : 'groups'}${paged ? ' on this page' : ''}`), ' ', example + cause);
+    el('b', {}, `${number(groups.length)} ${groups.length === 1 ? 'group' : 'groups'}${paged ? ' on this page' : ''}`), ' ', example + text);
 }
 
 export function showGroups({totals, groups, offset, members, advice}) {

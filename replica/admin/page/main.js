@@ -66,18 +66,18 @@ function scope(status) {
   return status.group === undefined ? '' : 'Latency and disk space cover all groups of a host.';
 }
 
-// A working archive of raftsql ends the advice with this sentence, which asks for no action.
-const workingArchive = /The archive is (up to date|\d+s behind)\.$/;
+// A working archive of raftsql ends the notice with a sentence that asks for no action.
+const workingArchive = (status) => status.notice_causes?.at(-1) === 'archive-works' ? `${status.notice.split('. ').at(-1)}.` : '';
 
 function show(status) {
-  const archive = status.advice.at(-1)?.match(workingArchive)?.[0] ?? '';
+  const archive = workingArchive(status);
   const own = status.members.find((m) => m.id === status.asked)?.address ?? status.asked;
   shownAt = new Date();
   record(status);
   say('title', status.totals ? `Host ${own}` : status.group === undefined ? 'Cluster' : `Group ${status.group}`);
   if (paused() || document.hidden) showPause();
   else showVerdict(status.level, status.summary);
-  showAdvice(status.advice.map((line) => line.replace(workingArchive, '')).filter(Boolean));
+  showAdvice(status.advice.map((line) => line.replace(archive, '')).filter(Boolean));
   showOverview(status);
   showMembers(status);
   showGroups(status);

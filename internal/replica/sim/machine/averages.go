@@ -2,8 +2,8 @@ package machine
 
 import (
 	"slices"
-	"strings"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/sim/simhost"
 )
 
@@ -17,8 +17,6 @@ const (
 	averagedWrites = 2 * windowWrites
 	// comparedSteps is how long a disk must seem slower before it gets the blame.
 	comparedSteps = 30 * stepsPerTick
-
-	slowerDisk = "its disk is much slower"
 )
 
 // noteAverage is called for each write. It notes when the average of the host has forgotten faultAllSlow.
@@ -44,8 +42,8 @@ func (r *trialsRun) excuseOldAverages(s *simhost.Status) {
 		h := r.host(said.ID)
 		present := h.suffers(faultAllSlow)
 		isOld := h.isStale(r.now) && (present == nil || present.since != h.staleSince)
-		if isOld && !h.single && strings.Contains(said.Trouble, slowerDisk) {
-			s.Members[i].Trouble = ""
+		if isOld && !h.single && said.TroubleCause == base.CauseSlowDisk {
+			s.Members[i].Trouble, s.Members[i].TroubleCause = "", ""
 		}
 	}
 }
@@ -77,11 +75,19 @@ func (r *trialsRun) excuseLateAverages(g *machineGroup, s *simhost.Status) {
 	if !isLate && !wasLate {
 		return
 	}
-	blames := func(text string) bool { return strings.Contains(text, slowerDisk) }
-	s.Warnings = slices.DeleteFunc(s.Warnings, blames)
+	dropWarnings(s, base.CauseSlowDisk)
 	for i, said := range s.Members {
-		if blames(said.Trouble) {
-			s.Members[i].Trouble = ""
+		if said.TroubleCause == base.CauseSlowDisk {
+			s.Members[i].Trouble, s.Members[i].TroubleCause = "", ""
+		}
+	}
+}
+
+// dropWarnings removes the warnings with this cause.
+func dropWarnings(s *simhost.Status, cause base.Cause) {
+	for i, c := range slices.Backward(s.WarningCauses) {
+		if c == cause {
+			s.Warnings, s.WarningCauses = slices.Delete(s.Warnings, i, i+1), slices.Delete(s.WarningCauses, i, i+1)
 		}
 	}
 }

@@ -4,8 +4,8 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
-	"strings"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -144,7 +144,7 @@ func (r *machineRun) checkCorruptMajority(g *machineGroup) {
 	}
 	setFlawed(false)
 	r.waitUntil(func() bool { // the log may also be too full for the record of the snapshot
-		return !m.sim.Damaged() || strings.Contains(m.sim.Explain(), "MiB are free")
+		return !m.sim.Damaged() || m.sim.Status().UnreadyCause == base.CauseRepairNeedsSpace
 	}, "repair a corrupt member whose log is full")
 	m.host.logIsCapped = false
 	r.waitUntil(func() bool { return !m.host.sim.Full() && r.atRest() }, "repair a corrupt majority")

@@ -229,7 +229,7 @@ func (r *trialsRun) followAdvice() {
 		switch {
 		case strings.Contains(advice, "delete") || strings.Contains(advice, "empty"):
 			r.failIn(f.group, Advice, "the status warnings of %v advise the operator to delete data, which this fault does not require", m)
-		case !ended && causes[f.kind] != "" && f.group.has(m):
+		case !ended && causes[f.kind] != nil && f.group.has(m):
 			r.failIn(f.group, Advice, "the status warnings of %v give no advice that would end its fault", m)
 		case strings.Contains(advice, "restart"):
 			r.crash(f.host, false, 0)

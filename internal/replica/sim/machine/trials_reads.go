@@ -3,8 +3,8 @@ package machine
 import (
 	"math/rand/v2"
 	"slices"
-	"strings"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/testing/simrule"
 )
 
@@ -101,7 +101,8 @@ func (r *trialsRun) checkReadNamed(reader *machineMember) {
 		s := m.sim.Status()
 		for _, said := range s.Members {
 			other := g.member(said.ID)
-			if other == reader && !strings.Contains(said.Trouble, "read") || other.condition() == sound && said.Trouble != "" {
+			blamesReads := slices.Contains([]base.Cause{base.CauseReadHangs, base.CauseSlowReads, base.CauseAwaitsEntries}, said.TroubleCause)
+			if other == reader && !blamesReads || other.condition() == sound && said.Trouble != "" {
 				return true
 			}
 		}

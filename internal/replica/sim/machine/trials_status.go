@@ -3,9 +3,8 @@ package machine
 import (
 	"fmt"
 	"slices"
-	"strings"
 
-	"github.com/raft/raft/internal/replica/phrase"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/sim/simhost"
 	"github.com/raft/raft/internal/testing/simrule"
 )
@@ -156,7 +155,7 @@ func (r *trialsRun) checkCalm(g *machineGroup) {
 	for _, m := range g.members {
 		s := m.sim.Status()
 		if m.host.suffers(faultAllSlow) != nil { // it is true that a write takes long
-			s.Warnings = slices.DeleteFunc(s.Warnings, phrase.BusyDisk.In)
+			dropWarnings(&s, base.CauseDiskBusy)
 		}
 		r.excuseOldAverages(&s)
 		r.excuseLateAverages(g, &s)
@@ -166,13 +165,13 @@ func (r *trialsRun) checkCalm(g *machineGroup) {
 	}
 }
 
-// causes has, for some faults, a word that the others must use for it.
-var causes = map[string]string{
-	faultStuck:    "disk",
-	faultFull:     "full",
-	faultMachine:  "machine",
-	faultSnapshot: "snapshot",
-	faultFiles:    "snapshot",
+// causes has, for some faults, the causes of which the others must give one.
+var causes = map[string][]base.Cause{
+	faultStuck:    {base.CauseDiskHangs, base.CauseDiskFull, base.CauseSlowDisk, base.CauseReadHangs, base.CauseSlowReads},
+	faultFull:     {base.CauseDiskFull},
+	faultMachine:  {base.CauseStalled, base.CauseStalledCatchingUp, base.CauseSlowApply, base.CauseCatchingUp},
+	faultSnapshot: {base.CauseSnapshotFails, base.CauseAwaitsSnapshot},
+	faultFiles:    {base.CauseSnapshotFails, base.CauseAwaitsSnapshot},
 }
 
 // checkStatus checks what the members say once the faults must be known.
@@ -230,14 +229,14 @@ func (r *trialsRun) checkSound(m *machineMember) {
 			r.failIn(g, TrueStatus, "%v does not report %v as unfit, although a fault keeps that member from serving", m, other)
 		}
 		if allAnswer { // the status names only the worst trouble, which may be the silence
-			r.checkTroubleNamed(m, other, said.Trouble, s.Leader)
+			r.checkTroubleNamed(m, other, said.TroubleCause, s.Leader)
 		}
 	}
 }
 
 // checkTroubleNamed checks the trouble that m reports for other, and the leader that it names,
 // against the faults that must show on other.
-func (r *trialsRun) checkTroubleNamed(m, other *machineMember, trouble string, leader uint64) {
+func (r *trialsRun) checkTroubleNamed(m, other *machineMember, trouble base.Cause, leader uint64) {
 	g := m.group
 	for _, f := range r.lasting {
 		if !r.shows(f, other) {
@@ -245,7 +244,7 @@ func (r *trialsRun) checkTroubleNamed(m, other *machineMember, trouble string, l
 		}
 		f.named = f.named || f.group == g
 		switch {
-		case trouble == "" || !strings.Contains(trouble, causes[f.kind]):
+		case trouble == "" || causes[f.kind] != nil && !slices.Contains(causes[f.kind], trouble):
 			r.failIn(g, TrueStatus, "%v reports the trouble %q for %v, which does not name that member's fault (%s)", m, trouble, other, f.kind)
 		case leader == other.host.id:
 			r.failIn(g, simrule.Progress, "%v still leads despite its fault (%s); it should have transferred leadership to a healthy member",

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/transport"
@@ -156,7 +157,7 @@ func (n *network) openLink(id uint64) (connected bool) {
 func (n *network) contact(id uint64) belonging.Contact {
 	p := n.peers[id]
 	if p != nil && p.failing && n.clock.ticks >= p.failingSince+2*engine.ElectionTicks {
-		return belonging.Contact{Trouble: "nothing answers there"}
+		return belonging.Contact{Trouble: "nothing answers there", Cause: base.CauseUnreachable}
 	}
 	return belonging.Contact{Connected: p != nil && p.link != nil}
 }
