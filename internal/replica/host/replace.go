@@ -55,7 +55,7 @@ func (h *Host) toChange() (members []*Member, stopped []error, err error) {
 			members = append(members, m)
 		} else if !errors.Is(why, base.ErrRemoved) {
 			stopped = append(stopped, fmt.Errorf("group %d does not run on this host (%s); start the group, or call "+
-				"Remove if the group is no longer needed", id, whyStopped(why)))
+				"Remove if the group is no longer needed", id, whyStopped(why).Text))
 		}
 	}
 	return members, stopped, nil

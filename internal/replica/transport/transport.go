@@ -216,7 +216,7 @@ func (t *Transport) rejected(remote net.Addr, err error) {
 // garbled is called when a wrong checksum ends a connection. The host is 0 if no intact greeting has named it.
 func (t *Transport) garbled(host uint64, address string) {
 	t.wrongSums.Add(1)
-	t.Warn("closing a connection because of a wrong checksum", "peer", host, "address", address, "remedy", remedyGarbled)
+	t.Warn("closing a connection because of a wrong checksum", "peer", host, "address", address, "remedy", remedyGarbled.Text)
 }
 
 // WrongSums counts the connections that this host has closed because of a wrong checksum.
