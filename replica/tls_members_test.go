@@ -232,7 +232,7 @@ func TestCertificateOfAnotherServiceGetsOnlyARefusal(t *testing.T) {
 					break
 				}
 				assert.Contains(t, answer.Refused, tt.want)
-				assert.Equal(t, wire.Answer{Version: wire.ProtocolVersion, Refused: answer.Refused}, answer)
+				assert.Equal(t, wire.Answer{Version: wire.ProtocolVersion, Refused: answer.Refused, Cause: "certificate"}, answer)
 				assert.Empty(t, rest)
 			}
 		})

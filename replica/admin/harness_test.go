@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
@@ -101,7 +102,36 @@ func decode[T any](t *testing.T, w *httptest.ResponseRecorder, status int) (answ
 	t.Helper()
 	require.Equal(t, status, w.Code, w.Body.String())
 	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &answer))
+	switch a := any(answer).(type) {
+	case admin.Status:
+		requireCauses(t, admin.Groups{Status: a})
+	case admin.Groups:
+		requireCauses(t, a)
+	}
 	return answer
+}
+
+// requireCauses requires that each text of a status, and nothing else, has a code of its own.
+func requireCauses(t *testing.T, s admin.Groups) {
+	t.Helper()
+	check := func(text string, cause replica.Cause) {
+		t.Helper()
+		require.Equal(t, text == "", cause == "", "%q has the cause %q", text, cause)
+		require.Empty(t, base.UnknownCause(cause), text)
+		require.NotEqual(t, base.CauseOther, cause, text)
+	}
+	check(s.MustStay, s.MustStayCause)
+	require.Equal(t, s.Notice == "", len(s.NoticeCauses) == 0, s.Notice)
+	for _, g := range s.Groups {
+		check(g.Problem, g.Cause)
+	}
+	for _, m := range s.Members {
+		check(m.Problem, m.Cause)
+		require.Len(t, m.WarningCauses, len(m.Warnings))
+		for i, warning := range m.Warnings {
+			check(warning, m.WarningCauses[i])
+		}
+	}
 }
 
 func (c client) status() admin.Status {

@@ -132,9 +132,11 @@ func TestPageShowsOnlyWhatItKnows(t *testing.T) {
 		} else {
 			n := seconds.Add(1)
 			usage := admin.Usage{UptimeSeconds: float64(n), Commands: 500 * n, CommandSeconds: float64(2 * n), DiskFree: 25e9, DiskSize: 100e9}
-			_ = json.NewEncoder(w).Encode(admin.Status{Level: admin.OK, Leader: 1, Advice: []string{"The archive is up to date."}, Members: []admin.Member{
-				{ID: 1, State: admin.StateUp, Usage: &usage}, {ID: 2, State: admin.StateUp},
-			}})
+			_ = json.NewEncoder(w).Encode(admin.Status{
+				Level: admin.OK, Leader: 1, Advice: []string{"The archive is up to date."},
+				Notice: "The archive is up to date", NoticeCauses: []replica.Cause{"archive-works"},
+				Members: []admin.Member{{ID: 1, State: admin.StateUp, Usage: &usage}, {ID: 2, State: admin.StateUp}},
+			})
 		}
 	}))
 	t.Cleanup(server.Close)

@@ -73,3 +73,10 @@ func TestMemberMustStayIfAnotherLagsForAnUnknownCause(t *testing.T) {
 		assert.Equal(t, want, new(State).MustStay(v, func(uint64) string { return "" }).Cause, answer.Lags)
 	}
 }
+
+func TestOnlyTheRemedyOfTheCauseIsCut(t *testing.T) {
+	for cause, want := range map[base.Cause]string{base.CauseDiskBusy: checkDisk, base.CauseDiskFull: "", base.CauseFlawed: ""} {
+		_, remedy := CutRemedy(cause, "a text: "+checkDisk)
+		assert.Equal(t, want, remedy, cause)
+	}
+}
