@@ -9,7 +9,7 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// A group that has nothing to do can rest: its members get no ticks and send no heartbeats, so
+// With Config.Quiesce, a group that has nothing to do can rest: its members get no ticks and send no heartbeats, so
 // that it costs no processor time. The leader lets its group rest when all members have the whole
 // log. Anything that happens in the group wakes it.
 //
