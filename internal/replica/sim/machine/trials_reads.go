@@ -94,6 +94,9 @@ func (r *trialsRun) checkAllServe() {
 	}
 }
 
+// readCauses are those that a disk with slow reads can have.
+var readCauses = []base.Cause{base.CauseReadHangs, base.CauseSlowReads, base.CauseAwaitsEntries, base.CauseSnapshotFails}
+
 // checkReadNamed checks that all sound members come to blame the reader alone, and that it does not lead again.
 func (r *trialsRun) checkReadNamed(reader *machineMember) {
 	g := reader.group
@@ -101,8 +104,7 @@ func (r *trialsRun) checkReadNamed(reader *machineMember) {
 		s := m.sim.Status()
 		for _, said := range s.Members {
 			other := g.member(said.ID)
-			blamesReads := slices.Contains([]base.Cause{base.CauseReadHangs, base.CauseSlowReads, base.CauseAwaitsEntries}, said.TroubleCause)
-			if other == reader && !blamesReads || other.condition() == sound && said.Trouble != "" {
+			if other == reader && !slices.Contains(readCauses, said.TroubleCause) || other.condition() == sound && said.Trouble != "" {
 				return true
 			}
 		}
