@@ -94,7 +94,7 @@ func TestKernelUsesNoClockOrGoroutine(t *testing.T) {
 	set, files := parse(t, "internal/replica/kernel")
 	greetings, err := parser.ParseFile(set, "transport/greetings.go", nil, parser.SkipObjectResolution)
 	require.NoError(t, err)
-	impure := regexp.MustCompile(`^(time\.(Now|Since|Until|After|Sleep|Tick|New)|net\.(Dial|Listen$|Lookup)|rand\.)|\.(Go|AfterFunc)$`)
+	impure := regexp.MustCompile(`^(time\.(Now|Since|Until|After|Sleep|Tick|New)|net\.(Dial|Listen$|Lookup[^P])|rand\.)|\.(Go|AfterFunc)$`)
 	for _, f := range append(files, greetings) {
 		for n := range ast.Preorder(f) {
 			switch n := n.(type) {

@@ -5,7 +5,7 @@ const (
 	snapshotsFile = "internal/replica/runner/snapshots.go"
 	// syncAfterFunction and syncBeforeFunction are the right and a wrong order in a job.
 	syncAfterFunction  = "			if err := j.WriteState(counted); err != nil {\n				return err\n			}\n			return r.sync(info)\n"
-	syncBeforeFunction = "			if err := r.sync(info); err != nil {\n				return err\n			}\n			return j.writeTo(counted)\n"
+	syncBeforeFunction = "			if err := r.sync(info); err != nil {\n				return err\n			}\n			return j.WriteState(counted)\n"
 )
 
 // tableCalls are mutants that break the table of a machine's calls.
