@@ -7,6 +7,15 @@
 // A mixed cluster must not use lease reads, and must send messages as protobuf, not JSON. See
 // https://github.com/raft/raft/blob/main/docs/move/differences-from-etcd.md.
 //
+// # In your own .proto files
+//
+// Write import "raft/raft/raftpb/raft.proto", and use types such as raft.raft.v1.ConfState.
+// The file is below the module's directory proto:
+//
+//	protoc -I . -I "$(go list -m -f '{{.Dir}}' github.com/raft/raft)/proto" ...
+//
+// gRPC's reflection finds the file under that name, which conflicts with no other library's raft.proto.
+//
 // # Ownership
 //
 // When the application has passed a message to the library, or the library to the application,
@@ -77,4 +86,4 @@
 // not use.
 package raftpb
 
-//go:generate env GOWORK=off go -C ../tools run ./genproto raftpb/raft.proto
+//go:generate env GOWORK=off go -C ../tools run ./genproto proto/raft/raft/raftpb/raft.proto

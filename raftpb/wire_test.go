@@ -180,5 +180,6 @@ func TestShortNames(t *testing.T) {
 func TestProtoNames(t *testing.T) {
 	file := File_raft_raft_raftpb_raft_proto
 	assert.Equal(t, "raft/raft/raftpb/raft.proto", file.Path())
+	assert.FileExists(t, "../proto/"+file.Path(), "users import the file under its registered name")
 	assert.Equal(t, protoreflect.FullName("raft.raft.v1"), file.Package())
 }

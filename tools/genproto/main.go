@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 
 	"github.com/bufbuild/protocompile"
 	"github.com/bufbuild/protocompile/protoutil"
@@ -25,6 +26,9 @@ const (
 	// prefix begins a file's name in the protobuf registry of a program. No other file in the
 	// program may have the same name.
 	prefix = "raft/raft/"
+	// importable is the include path for users. A file below it is registered under its path there, because
+	// reflection finds an imported file only under the name that the import has.
+	importable = "proto/"
 )
 
 func main() {
@@ -42,7 +46,7 @@ func generate(source string) error {
 		return err
 	}
 	resp, err := runPlugin(&pluginpb.CodeGeneratorRequest{
-		FileToGenerate: []string{prefix + source},
+		FileToGenerate: []string{files[len(files)-1].GetName()},
 		Parameter:      proto.String("module=" + module),
 		ProtoFile:      files,
 	})
@@ -62,7 +66,7 @@ func compile(source string) ([]*descriptorpb.FileDescriptorProto, error) {
 	if err != nil {
 		return nil, err
 	}
-	registered := prefix + source
+	registered := prefix + strings.TrimPrefix(source, importable+prefix)
 	compiler := protocompile.Compiler{
 		Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{
 			Accessor: protocompile.SourceAccessorFromMap(map[string]string{registered: string(text)}),
