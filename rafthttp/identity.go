@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft/internal/sys/certname"
+	"github.com/raft/raft/internal/sys/origin"
 )
 
 // A CA may sign the certificates of many services, so its signature alone makes no member. The URL that a sender
@@ -83,7 +84,7 @@ func (t *Transport) isCertificateFor(cs tls.ConnectionState, remote string, host
 	if name := t.cfg.TLS.ServerName; name != "" {
 		hosts = []string{name}
 	}
-	if isRemoteIP(remote) || !certname.OnLoopback(t.memberHosts()...) { // then localhost proves nothing
+	if origin.IsRemoteIP(remote) || !certname.OnLoopback(t.memberHosts()...) { // then localhost proves nothing
 		hosts = slices.DeleteFunc(slices.Clone(hosts), certname.IsCommon)
 	}
 	// A callback that checks only the CA and the host name, like that of replica/certs, refuses the name below.
