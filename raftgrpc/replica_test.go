@@ -1,0 +1,149 @@
+package raftgrpc_test
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"net"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/status"
+
+	"github.com/raft/raft/raftgrpc"
+	"github.com/raft/raft/replica"
+)
+
+type counterMember = replica.Member[*Counter, int, int]
+
+func openMember(t *testing.T, server *grpc.Server, cfg replica.Config, options ...grpc.DialOption) *counterMember {
+	cfg.Dir = t.TempDir()
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	require.NoError(t, raftgrpc.ForReplica(server, &cfg, options...))
+	member, err := replica.Open(t.Context(), cfg, new(Counter))
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		_ = member.Close()
+		server.Stop()
+	})
+	return member
+}
+
+func add(t *testing.T, member *counterMember) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	_, err := member.Do(ctx, 1)
+	require.NoError(t, err)
+}
+
+func TestForReplicaChecksTheConfig(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		cfg     replica.Config
+		problem string
+	}{
+		{"loopback", replica.Config{Address: "localhost:1", Peers: []string{" [::1]:2", ""}}, ""},
+		{"Members", replica.Config{Members: map[uint64]string{1: "localhost:1", 2: "two.test:1"}}, "two.test"},
+		{"Peers", replica.Config{Address: "localhost:1", Peers: []string{"two.test:1"}}, "two.test"},
+		{"Address", replica.Config{Address: "two.test:1"}, "two.test"},
+		{"Plaintext", replica.Config{Address: "two.test:1", Plaintext: true}, ""},
+		{"Dial", replica.Config{Dial: dialLoopback}, "Dial"},
+		{"Listen", replica.Config{Listen: ":1"}, "Listen"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			if err := raftgrpc.ForReplica(grpc.NewServer(), &tt.cfg); tt.problem == "" {
+				require.NoError(t, err)
+			} else {
+				require.ErrorIs(t, err, replica.ErrConfig)
+				require.ErrorContains(t, err, tt.problem)
+			}
+		})
+	}
+}
+
+// gate is a service whose call for the name "slow" waits, and then writes.
+type gate struct {
+	grpc_health_v1.UnimplementedHealthServer
+	member         *counterMember
+	entered, leave chan struct{}
+}
+
+func (g *gate) Check(ctx context.Context, r *grpc_health_v1.HealthCheckRequest) (_ *grpc_health_v1.HealthCheckResponse, err error) {
+	if r.Service == "slow" {
+		close(g.entered)
+		select {
+		case <-g.leave:
+			_, err = g.member.Do(ctx, 1)
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+	}
+	return &grpc_health_v1.HealthCheckResponse{}, err
+}
+
+type closerFunc func() error
+
+func (f closerFunc) Close() error { return f() }
+
+func TestShutdown(t *testing.T) {
+	for name, callFinishes := range map[string]bool{"the call finishes": true, "the call hangs": false} {
+		t.Run(name, func(t *testing.T) {
+			listeners := []net.Listener{listen(t), listen(t), listen(t)}
+			addresses := map[uint64]string{}
+			for i, l := range listeners {
+				addresses[uint64(i+1)] = l.Addr().String()
+			}
+			var stopper raftgrpc.Stopper
+			servers := []*grpc.Server{grpc.NewServer(stopper.Option()), grpc.NewServer(), grpc.NewServer()}
+			service := &gate{entered: make(chan struct{}), leave: make(chan struct{})}
+			grpc_health_v1.RegisterHealthServer(servers[0], service)
+			var members []*counterMember
+			for i, server := range servers {
+				members = append(members, openMember(t, server, replica.Config{ID: uint64(i + 1), Members: addresses}))
+				service.member = members[0]
+			}
+			for i, server := range servers {
+				go server.Serve(listeners[i])
+			}
+			eventually(t, func() bool { return members[0].Lead(t.Context(), 1) == nil })
+
+			conn, err := grpc.NewClient("passthrough:///"+addresses[1], grpc.WithTransportCredentials(insecure.NewCredentials()))
+			require.NoError(t, err)
+			defer conn.Close()
+			call := func(name string) error {
+				_, err := grpc_health_v1.NewHealthClient(conn).Check(t.Context(), &grpc_health_v1.HealthCheckRequest{Service: name})
+				return err
+			}
+			slow, stopped := make(chan error, 1), make(chan error, 1)
+			go func() { slow <- call("slow") }()
+			receive(t, service.entered)
+			require.NoError(t, call("new"))
+
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			handsOver := make(chan error, 1)
+			member := closerFunc(func() error {
+				handsOver <- members[0].Lead(t.Context(), 2) // as Close does, but with a result
+				return members[0].Close()
+			})
+			go func() { stopped <- stopper.Shutdown(ctx, servers[0], member) }()
+			eventually(t, func() bool { return status.Code(call("new")) == codes.Unavailable })
+			if callFinishes {
+				close(service.leave)
+				require.NoError(t, receive(t, slow))
+				require.NoError(t, receive(t, stopped))
+			} else {
+				cancel()
+				require.ErrorIs(t, receive(t, stopped), context.Canceled)
+				require.Error(t, receive(t, slow))
+			}
+			require.NoError(t, receive(t, handsOver))
+			add(t, members[1])
+		})
+	}
+}
