@@ -2,68 +2,117 @@
 package metrics
 
 import (
+	"errors"
 	"fmt"
 	"io"
 )
 
-// Page collects series by their names, because the format needs those of one name together.
-type Page struct {
-	// Prefix begins each name.
-	Prefix string
-	// Labels are those of the next series, such as member="1",peer="2". They must not be empty.
-	Labels string
-
-	families []*family
+// Family describes the series of one name.
+type Family struct {
+	// Type is "counter", "gauge" or "histogram".
+	Name, Type, Help string
+	// Labels names the labels that tell apart the series of one source.
+	Labels []string
 }
 
-type family struct {
-	name string
-	text []byte
-}
+// Table lists families.
+type Table []*Family
 
-func (p *Page) family(name, kind, help string) *family {
-	name = p.Prefix + name
-	for _, f := range p.families {
-		if f.name == name {
-			return f
-		}
-	}
-	f := &family{name: name, text: fmt.Appendf(nil, "# HELP %s %s\n# TYPE %[1]s %[3]s\n", name, help, kind)}
-	p.families = append(p.families, f)
+func (t *Table) add(f *Family) *Family {
+	*t = append(*t, f)
 	return f
 }
 
-func (f *family) add(suffix, labels string, value any) {
-	f.text = fmt.Appendf(f.text, "%s%s{%s} %v\n", f.name, suffix, labels, value)
+// Counter adds a family of numbers that only grow.
+func (t *Table) Counter(name, help string, labels ...string) *Family {
+	return t.add(&Family{Name: name, Type: "counter", Help: help, Labels: labels})
 }
 
-// Counter adds a number that only grows.
-func (p *Page) Counter(name, help string, value any) {
-	p.family(name, "counter", help).add("", p.Labels, value)
+// Gauge adds a family of numbers that may rise and fall.
+func (t *Table) Gauge(name, help string, labels ...string) *Family {
+	return t.add(&Family{Name: name, Type: "gauge", Help: help, Labels: labels})
 }
 
-// Gauge adds a number that may rise and fall.
-func (p *Page) Gauge(name, help string, value any) {
-	p.family(name, "gauge", help).add("", p.Labels, value)
+// Histogram adds a family of histograms, in seconds.
+func (t *Table) Histogram(name, help string) *Family {
+	return t.add(&Family{Name: name, Type: "histogram", Help: help})
 }
 
-// Histogram adds a histogram, in seconds.
-func (p *Page) Histogram(name, help string, h Histogram) {
-	f := p.family(name, "histogram", help)
-	for i, bound := range Bounds {
-		f.add("_bucket", fmt.Sprintf(`%s,le="%v"`, p.Labels, bound.Seconds()), h.AtMost[i])
-	}
-	f.add("_bucket", p.Labels+`,le="+Inf"`, h.Count)
-	f.add("_sum", p.Labels, h.Sum.Seconds())
-	f.add("_count", p.Labels, h.Count)
+// Sample is the value of one series.
+type Sample struct {
+	Family *Family
+	// Value is an integer, a float64 or a Histogram.
+	Value any
+	// Labels has the values for Family.Labels.
+	Labels []string
+	source string // Page.Labels
 }
 
-// Write writes all series in one call.
+// Page collects samples.
+type Page struct {
+	// Labels name the source of the next samples, such as member="1",group="2". Write needs at least one.
+	Labels  string
+	Samples []Sample
+}
+
+// Add adds a sample.
+func (p *Page) Add(f *Family, value any, labels ...string) {
+	p.Samples = append(p.Samples, Sample{Family: f, Value: value, Labels: labels, source: p.Labels})
+}
+
+// Write writes all series in one call. Those of one name come together, as the format demands.
 func (p *Page) Write(w io.Writer) error {
+	if c, ok := w.(capture); ok {
+		c.page.Samples = append(c.page.Samples, p.Samples...)
+		return nil
+	}
+	var families []*Family
+	samples := map[*Family][]*Sample{}
+	for i := range p.Samples {
+		s := &p.Samples[i]
+		if samples[s.Family] == nil {
+			families = append(families, s.Family)
+		}
+		samples[s.Family] = append(samples[s.Family], s)
+	}
 	var text []byte
-	for _, f := range p.families {
-		text = append(text, f.text...)
+	for _, f := range families {
+		text = fmt.Appendf(text, "# HELP %s %s\n# TYPE %[1]s %[3]s\n", f.Name, f.Help, f.Type)
+		for _, s := range samples[f] {
+			text = s.appendText(text)
+		}
 	}
 	_, err := w.Write(text)
 	return err
+}
+
+func (s *Sample) appendText(text []byte) []byte {
+	labels := s.source
+	for i, name := range s.Family.Labels {
+		labels += fmt.Sprintf(",%s=%q", name, s.Labels[i])
+	}
+	line := func(suffix, labels string, value any) {
+		text = fmt.Appendf(text, "%s%s{%s} %v\n", s.Family.Name, suffix, labels, value)
+	}
+	h, isHistogram := s.Value.(Histogram)
+	if !isHistogram {
+		line("", labels, s.Value)
+		return text
+	}
+	for i, bound := range Bounds {
+		line("_bucket", fmt.Sprintf(`%s,le="%v"`, labels, bound.Seconds()), h.AtMost[i])
+	}
+	line("_bucket", labels+`,le="+Inf"`, h.Count)
+	line("_sum", labels, h.Sum.Seconds())
+	line("_count", labels, h.Count)
+	return text
+}
+
+// Capture adds the samples of the pages that a function writes, without a detour through text.
+func (p *Page) Capture(write func(io.Writer) error) error { return write(capture{p}) }
+
+type capture struct{ page *Page }
+
+func (capture) Write([]byte) (int, error) {
+	return 0, errors.New("WritePrometheus wrote text of its own: it must pass its writer on to the library")
 }

@@ -15,11 +15,13 @@ func textOf(t *testing.T, p *Page) string {
 }
 
 func TestSeriesOfOneNameStayTogether(t *testing.T) {
-	p := Page{Prefix: "app_"}
+	var table Table
+	calls, load := table.Counter("app_calls_total", "Calls."), table.Gauge("app_load", "Load.", "peer")
+	var p Page
 	for i, labels := range []string{`member="1"`, `member="2"`} {
 		p.Labels = labels
-		p.Counter("calls_total", "Calls.", i)
-		p.Gauge("load", "Load.", 0.5)
+		p.Add(calls, i)
+		p.Add(load, 0.5, "3")
 	}
 	require.Equal(t, `# HELP app_calls_total Calls.
 # TYPE app_calls_total counter
@@ -27,8 +29,8 @@ app_calls_total{member="1"} 0
 app_calls_total{member="2"} 1
 # HELP app_load Load.
 # TYPE app_load gauge
-app_load{member="1"} 0.5
-app_load{member="2"} 0.5
+app_load{member="1",peer="3"} 0.5
+app_load{member="2",peer="3"} 0.5
 `, textOf(t, &p))
 }
 
@@ -38,7 +40,7 @@ func TestBucketsAreCumulativeAndIncludeTheirBound(t *testing.T) {
 		d.Add(took)
 	}
 	p := Page{Labels: `a="b"`}
-	p.Histogram("wait", "Waits.", d.Get())
+	p.Add(new(Table).Histogram("wait", "Waits."), d.Get())
 	require.Contains(t, textOf(t, &p), `
 wait_bucket{a="b",le="0.5"} 0
 wait_bucket{a="b",le="1"} 1

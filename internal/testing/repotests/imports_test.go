@@ -17,7 +17,7 @@ import (
 const (
 	core     = " . progress raftpb internal/core/ "
 	plumbing = core + " internal/sys/ raftlog "
-	values   = plumbing + " ~base ~membership ~wire ~codec ~private ~oldtext ~sqlitefile "
+	values   = plumbing + " ~base ~membership ~wire ~codec ~private ~oldtext ~series ~sqlitefile "
 	deciders = " ~admission ~belonging ~comparison ~health ~restore "
 	engine   = values + deciders + " ~engine "
 	product  = engine + " ~disk ~datadir ~snapshot ~transport ~runner ~kernel ~offline ~host "
@@ -35,7 +35,7 @@ var mayImport = []struct{ packages, imports string }{
 	{"raftlog/ rafthttp", plumbing},
 
 	// Package replica: values, the packages that decide, and those that do.
-	{"~codec ~private ~oldtext ~sqlitefile ~membership ~base ~wire", values},
+	{"~codec ~private ~oldtext ~series ~sqlitefile ~membership ~base ~wire", values},
 	{deciders, values},
 	{"~engine", values + deciders},
 	{"~disk", plumbing},
