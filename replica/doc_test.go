@@ -21,6 +21,6 @@ package replica_test
 //	full, corrupt or outdated disks                          room shortage corruption unreadable older lost missing unsynced
 //	comparing and repairing states                           verify diverged repair
 //	backups, restores and recoveries                         backup restore recover stored
-//	metrics, and why a call has failed                       metrics explain stuck secrets
+//	metrics, and why a call has failed                       metrics trace explain stuck secrets
 //	stored formats, releases, application versions           formats released upgrade version
 //	the core's contract, under rafttest.Program              program

@@ -11,6 +11,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/raft/raft/replica"
 )
@@ -99,6 +100,23 @@ func ExampleMember_Submit() {
 	second := members[0].Submit(context.Background(), Add{"visits", 10})
 	fmt.Println(must(first.Result()), must(second.Result()))
 	// Output: 1 11
+}
+
+func ExampleWithTrace() {
+	members, closeAll := localMembers(1)
+	defer closeAll()
+	ctx := replica.WithTrace(context.Background(), func(t replica.Trace) {
+		if t.Err == nil && t.End.Sub(t.Start) > time.Second {
+			slog.Warn("slow call", "queue", t.Admitted.Sub(t.Start), "retries", t.Proposed.Sub(t.Admitted),
+				"commit", t.Committed.Sub(t.Proposed), "apply", t.Applied.Sub(t.Committed))
+		}
+		fmt.Println("read:", t.Read, "applied:", !t.Applied.IsZero())
+	})
+	must(members[0].Do(ctx, Add{"visits", 1}))
+	check(members[0].Read(ctx, func(Counters) {}))
+	// Output:
+	// read: false applied: true
+	// read: true applied: true
 }
 
 func ExampleMember_Wait() {

@@ -95,15 +95,20 @@ func startAlone[M Machine[C, R], C, R any](ctx context.Context, h *Host, machine
 //
 // An encoded command may be at most 16 MiB. Calls wait while 8,192 commands and reads of this member are in flight.
 // They also wait while pending proposals total 16 MiB on a follower, 4 MiB on a leader, or 32 MiB on a whole Host.
+// To see where a call has waited, use [WithTrace].
 func (m *Member[M, C, R]) Do(ctx context.Context, command C) (result R, err error) {
 	began := time.Since(m.opened)
-	defer func() { m.counted(engine.CallCommand, began, err) }()
+	tracer := newTracer(ctx, m.member, engine.CallCommand)
+	defer func() {
+		m.counted(engine.CallCommand, began, err)
+		tracer.finish(err)
+	}()
 	data, err := m.encode(command)
 	if err != nil {
 		return result, err
 	}
 	p := m.pending.Get().(*pending[R])
-	p.call.Kind, p.call.Data = engine.CallCommand, data
+	p.call.Kind, p.call.Data, p.call.Timeline = engine.CallCommand, data, tracer.stages()
 	if err := m.member.Do(ctx, &p.call); err != nil {
 		return result, err // keep p out of the pool: the engine may still use it
 	}
@@ -140,11 +145,18 @@ func (m *Member[M, C, R]) recycle(p *pending[R]) {
 // member other than Seen and Version. No command is applied while f runs.
 func (m *Member[M, C, R]) Read(ctx context.Context, f func(M)) (err error) {
 	asked := host.Since(m.opened)
-	defer func() { m.counted(engine.CallRead, asked.Steady, err) }()
+	tracer := newTracer(ctx, m.member, engine.CallRead)
+	defer func() {
+		m.counted(engine.CallRead, asked.Steady, err)
+		tracer.finish(err)
+	}()
 	p := m.pending.Get().(*pending[R])
-	p.call.Kind = engine.CallRead
+	p.call.Kind, p.call.Timeline = engine.CallRead, tracer.stages()
 	err = m.member.Read(ctx, &p.call, func() {
 		m.fresh.Note(asked)
+		if tracer != nil {
+			tracer.timeline.NoteApplied(time.Since(tracer.epoch))
+		}
 		f(m.typed.Machine)
 	})
 	if err == nil {

@@ -12,14 +12,18 @@ import (
 type Future[R any] struct {
 	submission host.Submission
 	result     R
+	tracer     *tracer // nil unless the command is traced
 }
 
 // Done returns a channel that is closed when the result is available.
 func (f *Future[R]) Done() <-chan struct{} { return f.submission.Done() }
 
 // Result waits until the command completes or its context is done, and returns what Do would have returned.
+// Its first call reports the command's [Trace], if the context has one.
 func (f *Future[R]) Result() (result R, err error) {
-	if err := f.submission.Wait(); err != nil {
+	err = f.submission.Wait()
+	f.tracer.deliver()
+	if err != nil {
 		return result, err
 	}
 	return f.result, nil
@@ -41,8 +45,12 @@ func (f *Future[R]) Result() (result R, err error) {
 // [ErrOverloaded] while later commands proceed. A command is not shed in this way if its context cannot be
 // cancelled, or is shared with another waiting command.
 func (m *Member[M, C, R]) Submit(ctx context.Context, command C) *Future[R] {
-	f := &Future[R]{}
-	f.submission.Prepare((*counter[M, C, R])(m), time.Since(m.opened))
+	f := &Future[R]{tracer: newTracer(ctx, m.member, engine.CallCommand)}
+	count := host.Counter((*counter[M, C, R])(m))
+	if f.tracer != nil {
+		f.tracer.counter, count = count, f.tracer
+	}
+	f.submission.Prepare(count, time.Since(m.opened), f.tracer.stages())
 	if data, err := m.encode(command); err != nil {
 		f.submission.End(err)
 	} else {

@@ -201,6 +201,9 @@ func (g *Group) hand(entries []*raftpb.Entry) error {
 				t.Calls = make([]*Call, len(entries))
 			}
 			t.Calls[i] = c
+			if c.Timeline != nil {
+				c.Timeline.noteCommitted(e.Index, g.runner.Pace().Now)
+			}
 			g.published.answersAt(e.Index)
 			if c.Kind == CallCommand {
 				handed.Own = handed.Own + 1

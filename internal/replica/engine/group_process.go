@@ -75,7 +75,7 @@ func (g *Group) propose() {
 	}
 	if g.may(serveCalls) {
 		g.proposeCalls()
-		g.reads.ask(g.rn)
+		g.reads.ask(g.rn, g.runner)
 	}
 	g.verifying.askForRound(&g.node, g.may(useState) && g.health.HasReached(g.applying.index))
 	if g.usesBudget() {
@@ -109,6 +109,7 @@ func (g *Group) store(rd *raft.Ready) error {
 	if g.preview != nil {
 		g.preview(rd.Entries)
 	}
+	g.calls.traceEntries(g.rn, rd.Entries)
 	g.snapshots.appended(rd.Entries, g.applying.index)
 	return nil
 }
@@ -127,7 +128,7 @@ func (g *Group) apply(rd *raft.Ready) error {
 			return err
 		}
 	}
-	g.reads.answer(rd.ReadStates)
+	g.reads.answer(rd.ReadStates, g.runner)
 	g.answerOwnChecks(rd.ReadStates)
 	return nil
 }
@@ -138,6 +139,7 @@ func (g *Group) followUp() error {
 		g.published.answersAt(g.applying.index)
 	}
 	g.spares.endSyncDelay(&g.node, g.writes.writingMark != 0, g.isWatched())
+	g.calls.traceCommits(g.rn, g.runner)
 	g.calls.sendFence(&g.node)
 	g.notices.askForNotice(&g.node)
 	g.reportApplied()

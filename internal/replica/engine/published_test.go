@@ -23,7 +23,7 @@ func TestAnsweredCallEndsTheReplay(t *testing.T) {
 			m.receive(&raftpb.Message{Type: raftpb.MsgApp, Index: 3, LogTerm: 5, Commit: 5, Entries: entries})
 		}},
 		"a read": {kind: CallRead, end: 3, answer: func(m *engineMember, _ *Call) {
-			m.g.reads.answer([]raft.ReadState{{ID: m.g.reads.asked[0].id, Index: 3}})
+			m.g.reads.answer([]raft.ReadState{{ID: m.g.reads.asked[0].id, Index: 3}}, m)
 			m.receive(&raftpb.Message{Type: raftpb.MsgApp, Index: 3, LogTerm: 5, Commit: 3})
 		}},
 	} {

@@ -13,7 +13,7 @@ import (
 func TestReadWaitsForIndex(t *testing.T) {
 	a, b := &Call{Kind: CallRead}, &Call{Kind: CallRead}
 	r := reads{asked: []readRound{{id: 1, calls: []*Call{a}}, {id: 2, calls: []*Call{b}}}}
-	r.answer([]raft.ReadState{{ID: 2, Index: 7}, {ID: 1, Err: raft.ErrReadDropped}})
+	r.answer([]raft.ReadState{{ID: 2, Index: 7}, {ID: 1, Err: raft.ErrReadDropped}}, nil)
 	assert.Equal(t, []*Call{a}, r.waiting, "the dropped read is requested again")
 	assert.True(t, r.held)
 	assert.Empty(t, r.ready(6))

@@ -322,6 +322,9 @@ func (m *Member) resign() {
 // Group returns the number of the group.
 func (m *Member) Group() uint64 { return m.group.ID() }
 
+// Epoch returns the zero of the clock of an engine.Timeline.
+func (m *Member) Epoch() time.Time { return m.runner.Epoch() }
+
 // Ended returns a channel that is closed when the group has ended.
 func (m *Member) Ended() <-chan struct{} { return m.ended }
 

@@ -150,9 +150,9 @@ type Counter interface {
 	CountCommand(began time.Duration, err error)
 }
 
-// Prepare must be called first.
-func (s *Submission) Prepare(counter Counter, began time.Duration) {
-	s.counter, s.began = counter, began
+// Prepare must be called first. timeline may be nil.
+func (s *Submission) Prepare(counter Counter, began time.Duration, timeline *engine.Timeline) {
+	s.counter, s.began, s.call.Timeline = counter, began, timeline
 }
 
 // End ends a submission, unless it has ended already.

@@ -31,6 +31,9 @@ func (r *Runner) clock() time.Duration {
 	return time.Since(r.started)
 }
 
+// Epoch returns the time at which the clock of Pace was 0.
+func (r *Runner) Epoch() time.Time { return r.started }
+
 // shouldMerge reports whether the waiting tasks should become one, to share a cost that each batch has.
 //
 // On disk, that cost is the Commit. In memory, it is the wait for read functions: the reads of each task get the state

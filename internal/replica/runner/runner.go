@@ -441,7 +441,7 @@ func (r *Runner) applyAll(t *engine.Task) (err error) {
 		if r.disk == nil || err == nil {
 			// Finish the calls of a task together, after its last Apply. Then the callers' next calls
 			// arrive together, and share a write.
-			finishCalls(t, answered, applied)
+			r.finishCalls(t, answered, applied)
 		}
 	}()
 	showsProgress := r.showsProgress()
@@ -449,7 +449,7 @@ func (r *Runner) applyAll(t *engine.Task) (err error) {
 		e = t.Entries[i]
 		if i > 0 && r.startsTask(e.Index) {
 			r.advance(e.Index - 1)
-			finishCalls(t, answered, applied)
+			r.finishCalls(t, answered, applied)
 			answered = applied
 		}
 		if err := r.corruptionFor(t); err != nil {
@@ -499,13 +499,16 @@ func (r *Runner) applyPanicked(e *raftpb.Entry, reason any) error {
 func (r *Runner) advance(index uint64) { r.index.Store(max(r.index.Load(), index)) }
 
 // finishCalls finishes the calls that wait for t.Entries[from:to].
-func finishCalls(t *engine.Task, from, to int) {
+func (r *Runner) finishCalls(t *engine.Task, from, to int) {
 	for i := from; i < to; i++ {
 		if t.Calls == nil || t.Calls[i] == nil {
 			continue
 		}
 		c := t.Calls[i]
 		t.Calls[i] = nil
+		if c.Timeline != nil {
+			c.Timeline.NoteApplied(r.clock())
+		}
 		if why := t.Group.Refusal(c.Context, t.Entries[i].Index); why != nil && c.Kind == engine.CallCommand {
 			c.Fail(why)
 		} else {
