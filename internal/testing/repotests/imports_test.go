@@ -60,6 +60,7 @@ var mayImport = []struct{ packages, imports string }{
 	{"raftsql/", public + values + "raftsql/ examples/clientport"},
 	{"raftfsm", public + values},
 	{"raftgrpc/", public + "raftgrpc/"},
+	{"raftprom", public + "~series"},
 	{"raftexample/", public + "raftexample/ internal/cli/"},
 	{"examples/", public + "examples/clientport"},
 }
