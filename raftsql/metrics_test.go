@@ -1,6 +1,7 @@
 package raftsql_test
 
 import (
+	"io"
 	"net/http/httptest"
 	"strings"
 	"sync"
@@ -11,9 +12,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	table "github.com/raft/raft/internal/replica/series"
+	"github.com/raft/raft/internal/sys/metrics"
 	"github.com/raft/raft/internal/testing/browser"
 	"github.com/raft/raft/raftsql"
 	"github.com/raft/raft/raftsql/sqltest"
+	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
 )
 
@@ -78,4 +82,32 @@ func TestPageShowsTransactions(t *testing.T) {
 	p := browser.Open(t, server.URL, browser.Window{Width: 1280})
 	p.Until(`/Transactions per second[0-4].*Mean latency([3-9]\d\d ms|[\d.]+ s)/.test(document.getElementById('overview').textContent)`)
 	p.Screenshot("transactions")
+}
+
+// Module raftprom does not depend on this one, so it cannot test a real database.
+func TestCollectorGetsTheMetricsOfTheDatabase(t *testing.T) {
+	newProgram(notes).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+		var db interface { // raftprom.DB
+			Member() replica.AnyMember
+			WritePrometheus(io.Writer) error
+		} = c.DB(1)
+		var page metrics.Page
+		require.NoError(t, page.Capture(db.WritePrometheus))
+		require.NotEmpty(t, page.Samples)
+		for _, s := range page.Samples {
+			assert.Contains(t, table.Database, s.Family)
+		}
+	})
+}
+
+func TestTraceReportsQueriesButNoWrites(t *testing.T) {
+	newProgram(notes).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+		calls := map[bool]int{} // by Trace.Read
+		ctx := replica.WithTrace(soon(t), func(trace replica.Trace) { calls[trace.Read]++ })
+		var n int
+		require.NoError(t, c.DB(2).SQL().QueryRowContext(ctx, "SELECT count(*) FROM notes").Scan(&n))
+		assert.Positive(t, calls[true])
+		require.NoError(t, try(ctx, c.DB(2).SQL(), insertNote))
+		assert.Zero(t, calls[false])
+	})
 }
