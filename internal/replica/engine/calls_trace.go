@@ -2,7 +2,7 @@ package engine
 
 import (
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raft/raft"
@@ -22,43 +22,41 @@ type Stages struct {
 	Applied   time.Duration
 }
 
-// Timeline holds the Stages of a traced call. It has a lock, because a caller that gives up reads it while the engine goes on.
-type Timeline struct {
-	mu     sync.Mutex
-	stages Stages
-}
+// Timeline holds the Stages of a traced call. Only the goroutine that has the call changes them. Each change makes
+// a copy, because a caller that gives up reads them while the engine goes on.
+type Timeline struct{ stages atomic.Pointer[Stages] }
 
 // Stages returns the stages so far.
 func (t *Timeline) Stages() Stages {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.stages
+	if s := t.stages.Load(); s != nil {
+		return *s
+	}
+	return Stages{}
 }
 
 func (t *Timeline) noteProposed(now time.Duration) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.stages.Proposals == 0 {
-		t.stages.FirstProposed = now
+	s := t.Stages()
+	if s.Proposals == 0 {
+		s.FirstProposed = now
 	}
-	t.stages.Proposals++
-	t.stages.LastProposed = now
+	s.Proposals++
+	s.LastProposed = now
+	t.stages.Store(&s)
 }
 
-// noteCommitted keeps the first time.
+// noteCommitted keeps the first time. So it changes nothing once the runner has the call.
 func (t *Timeline) noteCommitted(index uint64, now time.Duration) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.stages.Index == 0 {
-		t.stages.Index, t.stages.Committed = index, now
+	if s := t.Stages(); s.Index == 0 {
+		s.Index, s.Committed = index, now
+		t.stages.Store(&s)
 	}
 }
 
 // NoteApplied is called when the state machine has applied the command, or has reached the index of the read.
 func (t *Timeline) NoteApplied(now time.Duration) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.stages.IsApplied, t.stages.Applied = true, now
+	s := t.Stages()
+	s.IsApplied, s.Applied = true, now
+	t.stages.Store(&s)
 }
 
 // tracing follows the entries of traced commands until they are committed. Group.hand sees that too late if the state
