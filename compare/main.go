@@ -15,7 +15,7 @@
 //
 // If it is interrupted, it prints the finished rounds, and leaves the manual as it is.
 //
-// The command in the directory sql compares raftsql with PostgreSQL.
+// The command in the directory sql compares raftsql with PostgreSQL. That in tutorial measures examples/tutorial.
 //
 // Below internal, package inmem measures consensus alone, durable replicated state machines with a
 // log on disk, and store the key-value store and etcd. Package stack joins the cores with their logs

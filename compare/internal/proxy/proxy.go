@@ -52,7 +52,12 @@ func (w *wire) carry(n int, rate int64) time.Time {
 
 // New starts a proxy on loopback.
 func New(target string, roundTrip time.Duration) (*Proxy, error) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	return At("127.0.0.1:0", target, roundTrip)
+}
+
+// At starts a proxy at this address.
+func At(address, target string, roundTrip time.Duration) (*Proxy, error) {
+	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, err
 	}
