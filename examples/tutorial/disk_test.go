@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"io/fs"
@@ -12,6 +13,7 @@ const stateFile = "state"
 type diskStore struct {
 	stateMachine
 	dir    directory
+	frozen bytes.Buffer
 	stored uint64 // the index in the file
 }
 
@@ -22,7 +24,28 @@ func (s *diskStore) Commit(at position) error {
 		return nil
 	}
 	s.stored = at.Index
-	return s.dir.write(stateFile, func(w io.Writer) error { return encodeState(w, at, s) })
+	if err := s.stateMachine.Freeze(); err != nil {
+		return err
+	}
+	return s.dir.write(stateFile, func(w io.Writer) error { return encodeState(w, at, s.stateMachine) })
+}
+
+// Freeze encodes the state at once, because Commit needs the inner state's only view.
+func (s *diskStore) Freeze() error {
+	s.frozen.Reset()
+	return snapshotNow(s.stateMachine, &s.frozen)
+}
+
+func (s *diskStore) Snapshot(w io.Writer) error {
+	_, err := s.frozen.WriteTo(w)
+	return err
+}
+
+func snapshotNow(state stateMachine, w io.Writer) error {
+	if err := state.Freeze(); err != nil {
+		return err
+	}
+	return state.Snapshot(w)
 }
 
 func (s *diskStore) Load() (position, error) {

@@ -1,10 +1,13 @@
 package main
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"log/slog"
 	"math"
+	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -205,11 +208,16 @@ func TestLeaderDoesNotSendCorruptSnapshot(t *testing.T) {
 	})
 }
 
-func TestOldSnapshotsAreRemoved(t *testing.T) {
+func TestTooLargeCommandIsNotRepeated(t *testing.T) {
 	withCluster(t, variant{}, func(c *cluster) {
-		names, err := c.disks[1].List("data")
-		require.NoError(c, err)
-		require.ElementsMatch(c, []string{logDir, filepath.Base(c.snapshotPath(1))}, names)
+		c.restartOn(&links{}, func(cfg *config) { cfg.configure = func(r *raft.Config) { r.MaxProposalSize = 1000 } })
+		for _, id := range []uint64{1, 2} {
+			began, response := time.Now(), httptest.NewRecorder()
+			command := commandToSet("key", strings.Repeat("x", 1000))
+			endpoint(c.members[id].write)(response, httptest.NewRequest(http.MethodPost, "/write", bytes.NewReader(command)))
+			require.Equal(c, http.StatusBadRequest, response.Code)
+			require.Zero(c, time.Since(began))
+		}
 	})
 }
 
@@ -241,6 +249,7 @@ func TestHeartbeatsDoNotQueueForBusyWorker(t *testing.T) {
 		require.NoError(c, err)
 		defer node.Stop()
 		m := &member{node: node, transport: c.members[3].transport, running: c.Context()}
+		m.leadership.Store(&leadership{changed: make(chan struct{})})
 		worker := make(chan []raft.Ready)
 		go func() { _ = m.loop(worker) }()
 		heartbeat := func(term uint64) {

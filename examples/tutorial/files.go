@@ -42,7 +42,7 @@ func (d directory) write(name string, content func(io.Writer) error) error {
 }
 
 func writeAndSync(f raftlog.File, content func(io.Writer) error) error {
-	w := bufio.NewWriter(io.NewOffsetWriter(f, 0))
+	w := bufio.NewWriterSize(&syncingWriter{file: f}, 64<<10)
 	sum := crc32.NewIEEE()
 	if err := content(io.MultiWriter(w, sum)); err != nil {
 		return err
@@ -52,6 +52,20 @@ func writeAndSync(f raftlog.File, content func(io.Writer) error) error {
 		return err
 	}
 	return f.Sync()
+}
+
+// syncingWriter syncs a large file in steps. A sync of the log may have to wait for all unsynced data on the disk.
+type syncingWriter struct {
+	file         raftlog.File
+	size, synced int64
+}
+
+func (w *syncingWriter) Write(p []byte) (int, error) {
+	n, err := w.file.WriteAt(p, w.size)
+	if w.size += int64(n); err == nil && w.size-w.synced >= 1<<20 {
+		w.synced, err = w.size, w.file.Sync()
+	}
+	return n, err
 }
 
 // checkedFile is the content of a file, without its checksum.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -58,9 +57,7 @@ func (a *historyAdapter) Apply(command []byte) string {
 }
 
 func (a *historyAdapter) Snapshot() (func(io.Writer) error, error) {
-	var snapshot bytes.Buffer
-	err := a.state().Snapshot(&snapshot)
-	return func(w io.Writer) error { _, err := snapshot.WriteTo(w); return err }, err
+	return a.state().Snapshot, a.state().Freeze()
 }
 
 func (a *historyAdapter) Restore(r io.Reader) error {

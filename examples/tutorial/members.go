@@ -52,7 +52,7 @@ func (m *member) changeMembers(ctx context.Context, c change) error {
 		if done || err != nil {
 			return err
 		}
-		if err := m.pause(ctx); err != nil {
+		if err := m.pause(ctx, nil); err != nil {
 			return fmt.Errorf("the membership change is incomplete: check that the members are running, and repeat it: %w", err)
 		}
 	}

@@ -134,3 +134,26 @@ func TestMemberJoinsLeaderWithWildcardAddress(t *testing.T) {
 		c.requireState(4, "first", 1, 2, 3, 4)
 	})
 }
+
+func TestRemovedMemberRefusesCalls(t *testing.T) {
+	for name, down := range map[string]bool{"removed while it runs": false, "removed while it is down": true} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, variant{}, func(c *cluster) {
+				if down {
+					c.stop(3)
+				}
+				require.NoError(c, c.change(1, change{remove: 3}))
+				if down {
+					require.NoError(c, c.restart(3))
+				}
+				began := time.Now()
+				_, err := c.members[3].read(c.deadline(), questionFor("key"))
+				require.ErrorIs(c, err, errRemoved)
+				_, err = c.members[3].write(c.deadline(), commandToSet("key", "second"))
+				require.ErrorIs(c, err, errRemoved)
+				require.Less(c, time.Since(began), electionTimeout)
+				c.requireState(1, "first", 1, 2)
+			})
+		})
+	}
+}

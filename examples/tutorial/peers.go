@@ -16,6 +16,7 @@ var errRemoved = errors.New("this member was removed from the cluster; to use it
 
 // onRemoved is called when a peer refuses this member as removed. The others may need its vote for a little longer.
 func (m *member) onRemoved(uint64) {
+	m.refuse(errRemoved)
 	time.AfterFunc(20*electionTimeout, func() { m.stop(errRemoved) })
 }
 
@@ -24,6 +25,8 @@ func (m *member) updatePeers() {
 	m.setMembers(m.conf)
 	for id, address := range m.applied.Addresses {
 		switch {
+		case id == m.id && !isMember(m.conf, id):
+			m.refuse(errRemoved)
 		case id == m.id:
 		case isMember(m.conf, id):
 			if err := m.addPeer(id, address); err != nil {

@@ -4,6 +4,7 @@ import (
 	"archive/zip"
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -56,6 +57,9 @@ func TestUpgradeOneByOne(t *testing.T) {
 		for id := 1; id <= 3; id++ {
 			s.kill(id)
 			write(1+id%3, 35)
+			for range 60 { // snapshots are due by size
+				s.insist(1+id%3, "/write", "filler="+strings.Repeat("x", 300))
+			}
 			s.start(program, id)
 			write(id, 1)
 		}

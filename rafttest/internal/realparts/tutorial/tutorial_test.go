@@ -1,8 +1,9 @@
-// Package tutorial follows docs/core/start.md#a-state-in-a-database: it copies examples/tutorial into a new module, adds
+// Package tutorial follows docs/core/database.md: it copies examples/tutorial into a new module, adds
 // a state on bbolt or Pebble from testdata, and runs the copied tests.
 package tutorial
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -30,7 +31,8 @@ func testTutorial(t *testing.T, state string, ownTests ...string) {
 	require.NoError(t, err)
 	dir := t.TempDir()
 	copyFiles(t, dir, filepath.Join(library, "examples/tutorial/*.go"), "testdata/"+state+"*.go", "../go.mod", "../go.sum")
-	replace(t, filepath.Join(dir, "state.go"), "return store{}", "return &"+state+"State{dir: dir}")
+	require.NoError(t, errors.Join(os.Remove(filepath.Join(dir, "store.go")), os.Remove(filepath.Join(dir, "store_test.go"))))
+	replace(t, filepath.Join(dir, "state.go"), "return &store{}", "return &"+state+"State{dir: dir}")
 	goTool(t, dir, "mod", "edit", "-module=example.com/service", "-replace=github.com/raft/raft="+library)
 
 	required := append(ownTests, "TestProgram", "TestBackupBecomesNewCluster")

@@ -18,14 +18,17 @@ var dataBucket, metaBucket, positionKey = []byte("data"), []byte("meta"), []byte
 
 // boltState is the tutorial's map on bbolt.
 type boltState struct {
-	dir string
-	db  *bbolt.DB
-	tx  *bbolt.Tx // the changes since the last Commit, or nil; only one goroutine may use it
+	dir    string
+	db     *bbolt.DB
+	tx     *bbolt.Tx // the changes since the last Commit, or nil; only one goroutine may use it
+	frozen *bbolt.Tx // the view for Snapshot, or nil
 }
 
 func (s *boltState) Load() (at position, err error) {
 	path := filepath.Join(s.dir, "state.db")
-	if s.db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: time.Second}); err != nil {
+	// If the file outgrows its mapping during a snapshot, Commit waits for that snapshot.
+	options := bbolt.Options{Timeout: time.Second, InitialMmapSize: 1 << 30}
+	if s.db, err = bbolt.Open(path, 0o600, &options); err != nil {
 		return at, fmt.Errorf("opening %s: %w", path, err)
 	}
 	err = s.db.Update(func(tx *bbolt.Tx) error {
@@ -46,10 +49,12 @@ func (s *boltState) Load() (at position, err error) {
 }
 
 func (s *boltState) Close() error {
-	if s.tx != nil {
-		_ = s.tx.Rollback() // or Close would wait for it; the log replays its commands
-		s.tx = nil
+	for _, tx := range []*bbolt.Tx{s.tx, s.frozen} {
+		if tx != nil {
+			_ = tx.Rollback() // or Close would wait for it; the log replays its commands
+		}
 	}
+	s.tx, s.frozen = nil, nil
 	return s.db.Close()
 }
 
@@ -110,16 +115,21 @@ func (s *boltState) Query(name []byte) (value []byte, err error) {
 	return value, err
 }
 
+func (*boltState) HasID([]byte) bool { return false }
+
 // boltPair is a record of a snapshot.
 type boltPair struct{ Key, Value []byte }
 
+func (s *boltState) Freeze() (err error) {
+	s.frozen, err = s.db.Begin(false)
+	return err
+}
+
 func (s *boltState) Snapshot(w io.Writer) error {
-	encoder := gob.NewEncoder(w)
-	return s.db.View(func(tx *bbolt.Tx) error {
-		return tx.Bucket(dataBucket).ForEach(func(key, value []byte) error {
-			return encoder.Encode(boltPair{key, value})
-		})
-	})
+	tx, encoder := s.frozen, gob.NewEncoder(w)
+	s.frozen = nil
+	defer tx.Rollback()
+	return tx.Bucket(dataBucket).ForEach(func(key, value []byte) error { return encoder.Encode(boltPair{key, value}) })
 }
 
 func (s *boltState) Restore(r io.Reader) error {

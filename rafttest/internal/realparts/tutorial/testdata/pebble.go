@@ -20,9 +20,10 @@ const firstKey, endKey, pebblePosition = "k/", "k0", "position"
 
 // pebbleState is the tutorial's map on Pebble.
 type pebbleState struct {
-	dir   string
-	db    *pebble.DB
-	batch *pebble.Batch // the changes since the last Commit; only one goroutine may use it
+	dir    string
+	db     *pebble.DB
+	batch  *pebble.Batch    // the changes since the last Commit; only one goroutine may use it
+	frozen *pebble.Iterator // the view for Snapshot, or nil
 	// commits is the number of the last batch.
 	commits uint64
 }
@@ -82,7 +83,12 @@ func (s *pebbleState) checkCommits() error {
 	return nil
 }
 
-func (s *pebbleState) Close() error { return errors.Join(s.batch.Close(), s.db.Close()) }
+func (s *pebbleState) Close() (err error) {
+	if s.frozen != nil {
+		err = s.frozen.Close()
+	}
+	return errors.Join(err, s.batch.Close(), s.db.Close())
+}
 
 // pebbleGet returns a copy of a value, or nil.
 func pebbleGet(from pebble.Reader, key string) ([]byte, error) {
@@ -127,15 +133,20 @@ func (s *pebbleState) Query(name []byte) ([]byte, error) {
 	return pebbleGet(s.db, firstKey+string(name))
 }
 
+func (*pebbleState) HasID([]byte) bool { return false }
+
 // pebblePair is a record of a snapshot.
 type pebblePair struct{ Key, Value []byte }
 
-func (s *pebbleState) Snapshot(w io.Writer) error {
-	pairs, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte(firstKey), UpperBound: []byte(endKey)})
-	if err != nil {
-		return err
-	}
-	encoder := gob.NewEncoder(w)
+// Freeze opens an iterator, which sees no later batch.
+func (s *pebbleState) Freeze() (err error) {
+	s.frozen, err = s.db.NewIter(&pebble.IterOptions{LowerBound: []byte(firstKey), UpperBound: []byte(endKey)})
+	return err
+}
+
+func (s *pebbleState) Snapshot(w io.Writer) (err error) {
+	pairs, encoder := s.frozen, gob.NewEncoder(w)
+	s.frozen = nil
 	for pairs.First(); pairs.Valid() && err == nil; pairs.Next() {
 		err = encoder.Encode(pebblePair{pairs.Key(), pairs.Value()})
 	}
