@@ -83,8 +83,9 @@ func (w *watcher) end() {
 		}
 	}
 	for id, cfg := range w.configs {
-		// A complete Config may stay unused, as in a test of a start that fails.
-		if !w.cluster.Status(id).Watched() && (cfg.Observer == nil || cfg.Storage == nil) {
+		// A complete Config may stay unused, as in a test of a start that fails. An incomplete one may be a template.
+		inVain := cfg.Storage == nil && w.cluster.IsEmpty() && !w.t.Skipped()
+		if inVain || cfg.Observer == nil && !w.cluster.Status(id).Watched() {
 			w.t.Errorf("rafttest: %v", rule.Setup.Findingf("member %d was not watched, so nothing was checked: "+
 				"pass its complete Config to Watch, and start it from that Config or a copy", id))
 		}

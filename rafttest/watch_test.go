@@ -627,6 +627,20 @@ func TestWatchAllowsAnUnusedConfig(t *testing.T) {
 	assert.Empty(t, reports.errors)
 }
 
+func TestWatchAllowsATemplate(t *testing.T) {
+	reports := &watchedTest{TB: t}
+	watch := rafttest.Watch(reports)
+	cfg, spare := raft.Config{ElectionTick: 10}, raft.Config{ID: 2}
+	watch(&cfg)
+	watch(&spare)
+	copied := cfg
+	copied.ID, copied.Storage = 1, raft.NewMemoryStorage()
+	_, err := raft.NewRawNode(&copied)
+	require.NoError(t, err)
+	reports.end()
+	assert.Empty(t, reports.errors)
+}
+
 func TestWatchKeepsARecordingReplayable(t *testing.T) {
 	reports := &watchedTest{TB: t}
 	cfg := &raft.Config{ID: 1, Storage: raft.NewMemoryStorage()}

@@ -75,6 +75,13 @@ type Status struct {
 // Watched reports whether the member has ever started under this Cluster.
 func (s Status) Watched() bool { return s.ElectionTick > 0 }
 
+// IsEmpty reports whether no member has started.
+func (c *Cluster) IsEmpty() bool {
+	c.lock()
+	defer c.unlock()
+	return len(c.members) == 0
+}
+
 // Status describes a member.
 func (c *Cluster) Status(id uint64) Status {
 	c.lock()
