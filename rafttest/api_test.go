@@ -79,6 +79,9 @@ func TestScheduleKeepsItsTextAndFollowsItsFields(t *testing.T) {
 	s.Setup.Members = 5
 	assert.Contains(t, s.String(), "members: 5\n")
 	assert.Contains(t, s.String(), "impaired: 2 deaf\n")
+	again, err := ParseSchedule(strings.NewReader(s.String()))
+	require.NoError(t, err)
+	assert.Equal(t, s, again)
 	assert.Same(t, s, s.Shrink(t.Context(), nil), "the schedule breaks no rule")
 }
 

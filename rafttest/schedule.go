@@ -24,7 +24,7 @@ type Schedule struct {
 	// responses. nil means that clients write and read a few keys.
 	Workload *Workload
 
-	// inner holds the actions. The exported fields override its own.
+	// inner holds what the exported fields do not. Its own copies of them are zero, so equal schedules are deeply equal.
 	inner schedule.Schedule
 }
 
@@ -32,7 +32,9 @@ func scheduleOf(s *schedule.Schedule) *Schedule {
 	if s == nil {
 		return nil
 	}
-	return &Schedule{Setup: Setup(s.Setup), Fair: s.Fair, Rule: s.Rule, Workload: (*Workload)(s.Workload), inner: *s}
+	inner := *s
+	inner.Setup, inner.Fair, inner.Rule, inner.Workload = coresim.Setup{}, false, "", nil
+	return &Schedule{Setup: Setup(s.Setup), Fair: s.Fair, Rule: s.Rule, Workload: (*Workload)(s.Workload), inner: inner}
 }
 
 func (s *Schedule) internal() *schedule.Schedule {
