@@ -179,3 +179,14 @@ func TestNodeWithoutPartsHasOnlyItsOwnSeries(t *testing.T) {
 	}
 	assert.Equal(t, reasons, strings.Count(page, `raft_dropped_proposals_total{cluster_id="b"`), "each reason needs a label")
 }
+
+func TestNodeThatAnErrorHasStoppedIsTroubled(t *testing.T) {
+	node, err := raft.StartNode(&raft.Config{ID: 1, Storage: raft.NewMemoryStorage()}, []raft.Peer{{ID: 1}, {ID: 2}})
+	require.NoError(t, err)
+	defer node.Stop()
+	r := register(t, raftprom.Node("", node, raftprom.Parts{}))
+	// The leader counts on entries that this member lacks.
+	_ = node.Step(t.Context(), &raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, To: 1, Term: 5, Commit: 100})
+	require.Eventually(t, func() bool { return node.Err() != nil }, 10*time.Second, time.Millisecond)
+	assert.EqualValues(t, 1, parse(t, scrape(t, r))[`replica_troubled{member="1"}`])
+}
