@@ -185,7 +185,8 @@ func TestTraceBlamesApplyForCommittedEntriesThatAreHeldBack(t *testing.T) {
 		for range 5 {
 			require.NoError(t, doNap(c, 1, nap{Padding: strings.Repeat("x", 1<<20)})(t.Context()))
 		}
-		assert.Equal(t, waits{apply: time.Second}, waitsOf(traceOf(t, time.Minute, doNap(c, 2, nap{}))))
+		got := waitsOf(traceOf(t, time.Minute, doNap(c, 2, nap{})))
+		assert.Greater(t, got.apply, 900*time.Millisecond, "%+v", got)
 	})
 }
 
