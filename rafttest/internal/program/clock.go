@@ -37,7 +37,7 @@ const (
 const (
 	// shortestUnit is the least election timeout that a run assumes.
 	shortestUnit = 100 * time.Millisecond
-	// longestWait limits Config.Timeout and Config.SyncTime. A run simulates each tick of each such wait.
+	// longestWait limits Config.Timeout, Config.Recovery and Config.SyncTime. A run simulates each tick of each such wait.
 	longestWait = 30 * time.Minute
 )
 
@@ -48,6 +48,10 @@ func (cfg Config) TimeProblem() string {
 		return fmt.Sprintf("Program.SyncTime is %v, but must not be negative", cfg.SyncTime)
 	case cfg.Timeout < 0:
 		return fmt.Sprintf("Program.Timeout is %v, but must not be negative", cfg.Timeout)
+	case cfg.Recovery < 0 || cfg.Recovery > longestWait:
+		return fmt.Sprintf("Program.Recovery is %v, but must be from 0 to %v", cfg.Recovery, longestWait)
+	case cfg.Recovery > 0 && cfg.Recovery < shortestUnit:
+		return fmt.Sprintf("Program.Recovery is %v, but must be at least %v: allow about 20 election timeouts", cfg.Recovery, shortestUnit)
 	case cfg.SyncTime > longestWait:
 		return fmt.Sprintf("Program.SyncTime is %v, but must be at most %v: a few milliseconds are enough", cfg.SyncTime, longestWait)
 	case cfg.Timeout > longestWait:

@@ -64,6 +64,7 @@ type Config struct {
 	Members  int
 	SyncTime time.Duration
 	Timeout  time.Duration
+	Recovery time.Duration
 	Workload *coresim.Workload
 	Seed     uint64
 

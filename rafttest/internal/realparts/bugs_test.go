@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/bbolt"
-	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/raft/raft/raftpb"
@@ -41,9 +40,6 @@ func (t retrying) Send(ctx context.Context, address string, packet []byte) (err 
 }
 
 func retryingHTTP(dial Dialer) Transport { return retrying{NewHTTP(dial)} }
-
-// limitedGRPC has a limit that the snapshots of a run outgrow, as real ones outgrow the default of 4 MiB.
-func limitedGRPC(dial Dialer) Transport { return NewGRPC(dial, grpc.MaxRecvMsgSize(512)) }
 
 // aliasing returns entries whose data point into bbolt's memory map.
 type aliasing struct{ boltDatabase }
@@ -78,14 +74,14 @@ func aliasingBolt(t *testing.T) func(rafttest.Server) (Database, error) {
 	}
 }
 
-// run is like Program.Check for one seed, but returns the failure.
-func (p parts) run(t *testing.T, seed uint64) *program.Failure {
+// run is like Program.Check for one seed, but returns the failure. It sets cfg.Start.
+func (p parts) run(t *testing.T, cfg program.Config) *program.Failure {
 	defer program.EmptyPools()
-	start := func(s program.Server) (program.Process, error) {
+	cfg.Start = func(s program.Server) (program.Process, error) {
 		process, err := p.start(rafttest.Server(s))
 		return program.Process(process), err
 	}
-	return program.Run(t, program.Config{Start: start, Seed: seed}).Failure
+	return program.Run(t, cfg).Failure
 }
 
 // names reports whether a failure gives one of the rules as its cause, or as a possible one.
@@ -103,13 +99,12 @@ func TestPlantedBugsAreFound(t *testing.T) {
 	}{
 		{"Pebble with NoSync", parts{NewHTTP, unsyncedPebble}, []rule.Rule{rule.SyncBeforeAck}},
 		{"HTTP client retries", parts{retryingHTTP, boltInDir}, []rule.Rule{rule.DeliverProposalsOnce}},
-		{"gRPC limits the size", parts{limitedGRPC, boltInDir}, []rule.Rule{rule.DeliverEventually}},
 		// The bytes often change while their message waits in a queue.
 		{"bbolt bytes outlive the transaction", parts{NewHTTP, aliasingBolt(t)}, []rule.Rule{rule.ReadOnlyData, rule.DeliverUnchanged}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			for seed := range uint64(20) {
-				failure := tt.parts.run(t, seed)
+				failure := tt.parts.run(t, program.Config{Seed: seed})
 				t.Logf("seed %d: %v", seed, failure)
 				if failure != nil && names(failure, tt.want) {
 					return

@@ -9,7 +9,7 @@ require (
 	github.com/stretchr/testify v1.12.1 // tests: assertions
 	go.etcd.io/bbolt v1.5.1 // must work under rafttest
 	golang.org/x/net v0.65.0 // its nettest checks the simulated connections
-	google.golang.org/grpc v1.86.0 // must work under rafttest
+	google.golang.org/grpc v1.86.0 // tests: rafttest must find its default backoff
 	google.golang.org/protobuf v1.36.12 // encodes messages
 )
 

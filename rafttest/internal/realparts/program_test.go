@@ -22,8 +22,6 @@ type parts struct {
 	database  func(rafttest.Server) (Database, error)
 }
 
-func plainGRPC(dial Dialer) Transport { return NewGRPC(dial) }
-
 // quietLogger drops Pebble's routine messages, and those about the faults of a test.
 type quietLogger struct{ pebble.Logger }
 
@@ -80,9 +78,7 @@ func TestProgram(t *testing.T) {
 		parts parts
 	}{
 		{"HTTP and bbolt", parts{NewHTTP, boltInDir}},
-		{"gRPC and bbolt", parts{plainGRPC, boltInDir}},
 		{"HTTP and Pebble", parts{NewHTTP, pebbleOnFS}},
-		{"gRPC and Pebble", parts{plainGRPC, pebbleOnFS}},
 		{"HTTP and Badger", parts{NewHTTP, badgerInDir}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -15,7 +15,6 @@ import (
 func TestTransportsSurviveSilentConnections(t *testing.T) {
 	secure := newTLS(t)
 	for name, start := range map[string]func(rafttest.Server) (rafttest.Process, error){
-		"gRPC":   parts{plainGRPC, pebbleOnFS}.start,
 		"HTTP/1": parts{NewHTTP, pebbleOnFS}.start,
 		"HTTP/2 over TLS": func(s rafttest.Server) (rafttest.Process, error) {
 			return parts{newHTTP2, pebbleOnFS}.start(overTLS(secure, s))

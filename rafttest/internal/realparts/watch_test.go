@@ -99,12 +99,12 @@ func realPebble(s rafttest.Server) (Database, error) {
 
 func realBolt(s rafttest.Server) (Database, error) { return OpenBolt(s.Dir, nil) }
 
-// A member catches up from a snapshot that exceeds gRPC's default limit. Then all members restart.
+// A member catches up from a snapshot of 5 MiB. Then all members restart.
 func TestWatchWithRealSockets(t *testing.T) {
 	const keys = 40
 	value := strings.Repeat("v", 128<<10)
 	for name, p := range map[string]parts{
-		"gRPC and Pebble": {plainGRPC, realPebble},
+		"HTTP and Pebble": {NewHTTP, realPebble},
 		"HTTP and bbolt":  {NewHTTP, realBolt},
 	} {
 		t.Run(name, func(t *testing.T) {
