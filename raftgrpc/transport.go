@@ -187,6 +187,7 @@ func (t *Transport) Stats() Stats { return t.inner.Stats() }
 // be called several times, but never from such a method.
 func (t *Transport) Stop() {
 	t.inner.Stop()
-	_ = t.server.Close() // the tunnel's Close does not fail
+	_ = t.tunnel.Close() // first, because it may wait, and the server would hold its mutex meanwhile
+	_ = t.server.Close()
 	t.serving.Wait()
 }
