@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/raftgrpc"
@@ -35,19 +36,35 @@ func receive[T any](t *testing.T, from <-chan T) T {
 	}
 }
 
-// newCA returns a function that issues a certificate for a name, and loads it as a program would.
-func newCA(t *testing.T) func(name string) *tls.Config {
+// newAuthority returns a function that issues a certificate for a name, into a new directory.
+func newAuthority(t *testing.T) func(name string) (dir string) {
 	home := certs.In(t.TempDir())
 	ca, err := certs.OpenAuthority(home.Cert, home.Key, "test CA")
 	require.NoError(t, err)
-	return func(name string) *tls.Config {
+	return func(name string) string {
 		files := certs.In(t.TempDir())
 		require.NoError(t, ca.Issue(files.Cert, files.Key, certs.ForHosts(name, []string{name}), time.Hour))
 		require.NoError(t, ca.WriteTrusted(files.CA))
-		config, err := certs.Load(filepath.Dir(files.Cert))
+		return filepath.Dir(files.Cert)
+	}
+}
+
+// newCA is like newAuthority, but loads each certificate as a program would.
+func newCA(t *testing.T) func(name string) *tls.Config {
+	issue := newAuthority(t)
+	return func(name string) *tls.Config {
+		config, err := certs.Load(issue(name))
 		require.NoError(t, err)
 		return config
 	}
+}
+
+// newServer returns a server with gRPC's default limits. secure may be nil.
+func newServer(secure *tls.Config) *grpc.Server {
+	if secure == nil {
+		return grpc.NewServer()
+	}
+	return grpc.NewServer(grpc.Creds(credentials.NewTLS(secure)))
 }
 
 func listen(t *testing.T) net.Listener {
@@ -140,6 +157,11 @@ func (e *endpoint) awaitConnection(t *testing.T) {
 
 func heartbeat() []*raftpb.Message {
 	return []*raftpb.Message{{Type: raftpb.MsgHeartbeat, From: 1, To: 2, Term: 1}}
+}
+
+func snapshotMessage() *raftpb.Message {
+	snapshot := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: 9, Term: 1}}
+	return &raftpb.Message{Type: raftpb.MsgSnap, From: 1, To: 2, Term: 1, Snapshot: snapshot}
 }
 
 type sinkFunc func(ctx context.Context, body io.Reader) error

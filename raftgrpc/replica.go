@@ -3,13 +3,12 @@ package raftgrpc
 import (
 	"fmt"
 	"maps"
-	"net"
 	"slices"
 	"strings"
 
 	"google.golang.org/grpc"
 
-	"github.com/raft/raft/internal/sys/origin"
+	"github.com/raft/raft/internal/replica/kernel"
 	"github.com/raft/raft/raftgrpc/internal/tunnel"
 	"github.com/raft/raft/replica"
 )
@@ -19,7 +18,8 @@ import (
 // to replica.Open, once.
 //
 // The addresses in cfg are those of the members' gRPC servers. Beyond loopback, cfg needs TLS or Plaintext. Without
-// either, ForReplica sets cfg.Plaintext, and itself refuses all other servers.
+// either, ForReplica sets cfg.Plaintext, and itself refuses all other servers. As with any Dial, the member does not
+// check the form of an address that you later pass to Add or Move.
 //
 // If cfg has a Dial, that opens the connections below gRPC. The options apply to them too, except for
 // grpc.WithContextDialer. An error matches [replica.ErrConfig].
@@ -28,10 +28,12 @@ func ForReplica(server grpc.ServiceRegistrar, cfg *replica.Config, options ...gr
 		return fmt.Errorf("%w: Listener and Listen must not be set with raftgrpc, because the gRPC server listens", replica.ErrConfig)
 	}
 	confined := cfg.TLS == nil && !cfg.Plaintext
-	if confined {
-		if err := checkLoopback(cfg); err != nil {
+	if cfg.Dial == nil {
+		if err := checkAddresses(cfg); err != nil {
 			return err
 		}
+	} else if confined {
+		return fmt.Errorf("%w: Dial may lead to other servers: %s", replica.ErrConfig, tunnel.Advice)
 	}
 	t := tunnel.New(tunnel.Config{TLS: cfg.TLS, Confined: confined, Dial: cfg.Dial, Options: options})
 	if err := t.Register(server); err != nil {
@@ -43,15 +45,21 @@ func ForReplica(server grpc.ServiceRegistrar, cfg *replica.Config, options ...gr
 	return nil
 }
 
-// checkLoopback returns an error unless all members are known to be on this server.
-func checkLoopback(cfg *replica.Config) error {
-	if cfg.Dial != nil {
-		return fmt.Errorf("%w: Dial may lead to other servers: %s", replica.ErrConfig, tunnel.Advice)
+// checkAddresses applies the rules for TCP addresses. Package replica skips them for a Config with a Dial.
+func checkAddresses(cfg *replica.Config) error {
+	addresses := slices.Sorted(maps.Values(cfg.Members))
+	for _, address := range append([]string{cfg.Address}, cfg.Peers...) {
+		if address = strings.TrimSpace(address); address != "" {
+			addresses = append(addresses, address)
+		}
 	}
-	for _, address := range slices.Concat([]string{cfg.Address}, cfg.Peers, slices.Sorted(maps.Values(cfg.Members))) {
-		address = strings.TrimSpace(address)
-		if host, _, _ := net.SplitHostPort(address); address != "" && !origin.IsLoopback(host) {
-			return fmt.Errorf("%w: %q is not a loopback address with a port: %s", replica.ErrConfig, address, tunnel.Advice)
+	rules := kernel.Config{TLS: cfg.TLS, Plaintext: cfg.Plaintext}
+	for _, address := range addresses {
+		if problem := rules.CheckAddress(address); problem != "" {
+			return fmt.Errorf("%w: %s", replica.ErrConfig, problem)
+		}
+		if !rules.IsDialable(address) || rules.Trimmed(address) != address {
+			return fmt.Errorf("%w: %q must be the host:port at which other members reach the gRPC server", replica.ErrConfig, address)
 		}
 	}
 	return nil

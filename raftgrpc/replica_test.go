@@ -3,8 +3,11 @@ package raftgrpc_test
 import (
 	"cmp"
 	"context"
+	"errors"
+	"io"
 	"log/slog"
 	"net"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -21,10 +24,14 @@ import (
 type counterMember = replica.Member[*Counter, int, int]
 
 func openMember(t *testing.T, server *grpc.Server, cfg replica.Config, options ...grpc.DialOption) *counterMember {
+	return openMachine(t, server, cfg, new(Counter), options...)
+}
+
+func openMachine[M replica.Machine[int, int]](t *testing.T, server *grpc.Server, cfg replica.Config, machine M, options ...grpc.DialOption) *replica.Member[M, int, int] {
 	cfg.Dir = t.TempDir()
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	require.NoError(t, raftgrpc.ForReplica(server, &cfg, options...))
-	member, err := replica.Open(t.Context(), cfg, new(Counter))
+	member, err := replica.Open(t.Context(), cfg, machine)
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		_ = member.Close()
@@ -52,6 +59,8 @@ func TestForReplicaChecksTheConfig(t *testing.T) {
 		{"Peers", replica.Config{Address: "localhost:1", Peers: []string{"two.test:1"}}, "two.test"},
 		{"Address", replica.Config{Address: "two.test:1"}, "two.test"},
 		{"Plaintext", replica.Config{Address: "two.test:1", Plaintext: true}, ""},
+		{"no host", replica.Config{Address: "0.0.0.0:1", Plaintext: true}, "0.0.0.0"},
+		{"no port", replica.Config{Members: map[uint64]string{1: "two.test"}, Plaintext: true}, "two.test"},
 		{"Dial", replica.Config{Dial: dialLoopback}, "Dial"},
 		{"Listen", replica.Config{Listen: ":1"}, "Listen"},
 	} {
@@ -64,6 +73,53 @@ func TestForReplicaChecksTheConfig(t *testing.T) {
 			}
 		})
 	}
+}
+
+// padded is a Counter whose snapshots exceed all of gRPC's limits.
+type padded struct {
+	Counter
+	restored atomic.Bool
+}
+
+const padding = 12 << 20
+
+func (p *padded) Snapshot() (func(io.Writer) error, error) {
+	write, err := p.Counter.Snapshot()
+	return func(w io.Writer) error {
+		_, err := w.Write(make([]byte, padding))
+		return errors.Join(err, write(w))
+	}, err
+}
+
+func (p *padded) Restore(r io.Reader) error {
+	p.restored.Store(true)
+	_, err := io.CopyN(io.Discard, r, padding)
+	return errors.Join(err, p.Counter.Restore(r))
+}
+
+func TestNewMemberFetchesALargeSnapshot(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	secure := newCA(t)("members")
+	open := func(id uint64, machine *padded) (*replica.Member[*padded, int, int], string) {
+		server, l := newServer(secure), listen(t)
+		cfg := replica.Config{ID: id, Members: map[uint64]string{id: l.Addr().String()}, Join: id > 1, TLS: secure}
+		member := openMachine(t, server, cfg, machine)
+		go server.Serve(l)
+		return member, l.Addr().String()
+	}
+	first, _ := open(1, new(padded))
+	for range 2 { // the log reaches back to the previous snapshot
+		_, err := first.Do(ctx, 3)
+		require.NoError(t, errors.Join(err, first.Snapshot(ctx)))
+	}
+	state := new(padded)
+	second, address := open(2, state)
+	require.NoError(t, first.Add(ctx, 2, address))
+	sum, err := second.Do(ctx, 1)
+	require.NoError(t, err)
+	require.Equal(t, 7, sum)
+	require.True(t, state.restored.Load())
 }
 
 // gate is a service whose call for the name "slow" waits, and then writes.

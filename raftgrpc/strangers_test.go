@@ -70,13 +70,6 @@ func meetings(t *testing.T) []meeting {
 	}
 }
 
-func (m meeting) server() *grpc.Server {
-	if m.serverTLS == nil {
-		return grpc.NewServer()
-	}
-	return grpc.NewServer(grpc.Creds(credentials.NewTLS(m.serverTLS)))
-}
-
 func (m meeting) serve(server *grpc.Server, l net.Listener) {
 	if m.distant {
 		l = distant{l}
@@ -122,7 +115,7 @@ func (m meeting) introduce(t *testing.T, receiver raftgrpc.Config) error {
 	receiver.ID, receiver.TLS, receiver.Plaintext = 2, m.memberTLS, m.plaintext
 	receiver.ClusterID = cmp.Or(receiver.ClusterID, 7)
 	receiver.DialContext = func(context.Context, string, string) (net.Conn, error) { return nil, syscall.ECONNREFUSED }
-	two := newEndpoint(t, receiver, m.server())
+	two := newEndpoint(t, receiver, newServer(m.serverTLS))
 	require.NoError(t, two.AddPeer(1, hostOne+":1"))
 	m.serve(two.server, l)
 
@@ -180,7 +173,7 @@ func TestOnlyMembersReachReplica(t *testing.T) {
 			if m.memberTLS != nil || m.plaintext {
 				receiver.Dial = dialLoopback
 			}
-			server := m.server()
+			server := newServer(m.serverTLS)
 			two := openMember(t, server, receiver, grpc.WithTransportCredentials(insecure.NewCredentials()))
 			m.serve(server, second)
 

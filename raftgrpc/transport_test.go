@@ -17,7 +17,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/raft/raft"
@@ -36,13 +35,11 @@ func (s setup) pair(t *testing.T, sink rafthttp.SnapshotSink) (one, two *endpoin
 	var members [2]*endpoint
 	listeners := [2]net.Listener{listen(t), listen(t)}
 	var secure *tls.Config
-	var options []grpc.ServerOption
 	if s.tls {
 		secure = newCA(t)("members")
-		options = append(options, grpc.Creds(credentials.NewTLS(secure)))
 	}
 	for i, l := range listeners {
-		server := grpc.NewServer(options...)
+		server := newServer(secure)
 		members[i] = newEndpoint(t, raftgrpc.Config{ID: uint64(i + 1), ClusterID: 7, TLS: secure, Snapshots: sink}, server)
 		require.NoError(t, members[i].AddPeer(uint64(2-i), listeners[1-i].Addr().String()))
 		if s.serveHTTP {
@@ -100,8 +97,7 @@ func TestStalledSnapshotNeitherFillsMemoryNorDelaysHeartbeats(t *testing.T) {
 				return err
 			}))
 			body := &counted{Reader: io.TeeReader(io.LimitReader(rand.NewChaCha8([32]byte{}), size), sent)}
-			snapshot := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: 9, Term: 1}}
-			one.SendSnapshot(&raftpb.Message{Type: raftpb.MsgSnap, From: 1, To: 2, Term: 1, Snapshot: snapshot}, io.NopCloser(body), size)
+			one.SendSnapshot(snapshotMessage(), io.NopCloser(body), size)
 			eventually(t, func() bool { return body.bytes.Load() > 3<<20 })
 			for range 300 {
 				one.Send(heartbeat())
@@ -122,7 +118,7 @@ func TestStoppedPeerIsReported(t *testing.T) {
 	two.Stop()
 	two.server.GracefulStop() // no stream holds it up
 	require.EqualValues(t, 2, receive(t, one.lost))
-	one.Send([]*raftpb.Message{{Type: raftpb.MsgSnap, From: 1, To: 2, Term: 1, Snapshot: &raftpb.Snapshot{}}})
+	one.Send([]*raftpb.Message{snapshotMessage()})
 	require.Equal(t, raft.SnapshotFailure, receive(t, one.snapshots))
 }
 

@@ -59,7 +59,7 @@ var mayImport = []struct{ packages, imports string }{
 	{"raftsql/tools/", public + values + "raftsql/ examples/clientport internal/cli/"},
 	{"raftsql/", public + values + "raftsql/ examples/clientport"},
 	{"raftfsm", public + values},
-	{"raftgrpc/", public + "raftgrpc/"},
+	{"raftgrpc/", public + "~kernel raftgrpc/"},
 	{"raftprom", public + "~series"},
 	{"raftexample/", public + "raftexample/ internal/cli/"},
 	{"examples/", public + "examples/clientport"},
