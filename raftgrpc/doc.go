@@ -35,7 +35,8 @@
 // Inside each gRPC stream, the members run mutual TLS of their own, with Config.TLS. A caller of your API is no member,
 // even if its certificate is from the same certificate authority (CA): a member's certificate must name that member's
 // host. The field TLS of replica.Config and of rafthttp.Config has the exact rules. They do not depend on your server's
-// credentials, so it may admit clients without certificates, or stand behind a proxy that ends TLS.
+// credentials, so it may admit clients without certificates, or stand behind a proxy that ends TLS. The price is that
+// members encrypt their traffic twice.
 //
 // Without Config.TLS, all members must be on loopback, and callers from other servers are refused. Config.Plaintext
 // lifts that limit. Then every caller of your server can act as a member, even if the server itself uses TLS.
@@ -54,8 +55,11 @@
 //     must skip [Method]. That is safe, because members check each other.
 //   - keepalive.ServerParameters.MaxConnectionAgeGrace cuts those streams, and members reconnect. Leave it unset,
 //     or allow enough time for your largest snapshot.
+//   - For speed, give the server grpc.StaticStreamWindowSize(4<<20) and grpc.StaticConnWindowSize(4<<20). Otherwise it
+//     measures the bandwidth with a ping for nearly each message, which doubles the members' system calls.
 //   - A server carries one member, or one replica.Host, and only once. A restart needs a new server.
 //   - [grpc.Server.GracefulStop] would wait for the members' streams for ever. Call [Stopper.Shutdown] instead.
+//   - An http.Server can pass [Method] on to [grpc.Server.ServeHTTP], as the tutorial's file does.
 //
 // To use the types of package raftpb in your own .proto files, see that package.
 package raftgrpc

@@ -1,7 +1,6 @@
 package tunnel
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"io"
@@ -220,7 +219,7 @@ func (c *conn) write(b []byte) (n int, _ error) {
 			return n, err
 		}
 		c.credit -= cost(data)
-		if sent := c.send(&Chunk{Data: bytes.Clone(data)}); sent { // interceptors may keep the message
+		if sent := c.send(&Chunk{Data: data}); sent { // SendMsg encodes a copy before it returns
 			n += len(data)
 		}
 	}

@@ -35,6 +35,9 @@ const (
 	Method  = "/" + service + "/" + connect
 )
 
+// writeBuffer lets a batch of the members' messages share a system call.
+const writeBuffer = 128 << 10
+
 // Advice says how to allow members on other servers.
 const Advice = "set Config.TLS with a client certificate, or Config.Plaintext if all callers of the gRPC server may act as members"
 
@@ -187,7 +190,11 @@ func (t *Tunnel) newClient(socket net.Conn, address string) (*grpc.ClientConn, e
 	}
 	target := url.URL{Scheme: "passthrough", Path: "/" + address}
 	return grpc.NewClient(target.String(), slices.Concat(
-		[]grpc.DialOption{grpc.WithTransportCredentials(security)},
+		[]grpc.DialOption{
+			grpc.WithTransportCredentials(security),
+			grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window), // else each message causes a ping
+			grpc.WithWriteBufferSize(writeBuffer),
+		},
 		t.cfg.Options,
 		[]grpc.DialOption{grpc.WithContextDialer(dial), grpc.WithDisableRetry()}, // a retry would repeat bytes
 	)...)
