@@ -12,6 +12,7 @@ require (
 	github.com/ncruces/go-sqlite3 v0.39.1 // the driver for plain SQLite
 	github.com/raft/raft v0.99.0
 	github.com/raft/raft/raftexample v0.99.0
+	github.com/raft/raft/raftgrpc v0.99.0
 	github.com/raft/raft/raftsql v0.99.0
 	github.com/stretchr/testify v1.12.1 // tests: assertions
 	go.etcd.io/etcd/client/pkg/v3 v3.7.5 // a system that is compared
@@ -21,6 +22,7 @@ require (
 	go.uber.org/zap v1.28.0 // silences etcd's log
 	golang.org/x/sync v0.25.0 // groups of goroutines and semaphores
 	golang.org/x/sys v0.51.0 // exact timers for network delays
+	google.golang.org/grpc v1.86.0 // the server of raftgrpc
 	google.golang.org/protobuf v1.36.12 // encodes messages
 )
 
@@ -129,9 +131,8 @@ require (
 	golang.org/x/net v0.65.0 // indirect
 	golang.org/x/text v0.45.0 // indirect
 	golang.org/x/time v0.15.0 // indirect
-	google.golang.org/genproto/googleapis/api v0.0.0-20260803160001-6ac0973c030d // indirect
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20260803160001-6ac0973c030d // indirect
-	google.golang.org/grpc v1.83.2 // indirect
+	google.golang.org/genproto/googleapis/api v0.0.0-20260921155816-b14227669459 // indirect
+	google.golang.org/genproto/googleapis/rpc v0.0.0-20261214173527-5f09e1c32006 // indirect
 	gopkg.in/natefinch/lumberjack.v2 v2.2.1 // indirect
 	k8s.io/utils v0.0.0-20260108192941-914a6e750570 // indirect
 	sigs.k8s.io/yaml v1.6.0 // indirect
@@ -140,5 +141,6 @@ require (
 replace (
 	github.com/raft/raft => ../
 	github.com/raft/raft/raftexample => ../raftexample
+	github.com/raft/raft/raftgrpc => ../raftgrpc
 	github.com/raft/raft/raftsql => ../raftsql
 )

@@ -39,7 +39,7 @@ func TestScenariosYieldTheirHeadlines(t *testing.T) {
 		"service-2ms": all, "overload-2x": all, "freeze-equal": alone, "protobuf-1x512": all, "tail-15k": all,
 		"ordered-0s": all, "persistent-2ms": all, "latency-40ms": all, "apart-64x512": withGroups,
 		"state-1k": all, "size-1024k": {Ours, bareLimit}, "kill-equal": alone, "catchup-log": alone, "rest-10000": alone,
-		"stack-1x64": {ourCore, ourReplica, etcdPlain, etcdAsyncBatched},
+		"stack-1x64": {ourCore, ourReplica, etcdPlain, etcdAsyncBatched}, "grpctls-1x64": {coreOnGRPC, coreOnHTTP},
 	} {
 		if name == "freeze-equal" && !child.CanFreeze {
 			continue

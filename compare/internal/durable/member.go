@@ -78,6 +78,8 @@ var openers = map[string]func(Config) (node, error){
 	bareLimit:  openBare,
 
 	ourCore:          openStack(stack.Ours),
+	coreOnHTTP:       openStack(stack.Ours),
+	coreOnGRPC:       openStack(stack.OursOnGRPC),
 	ourReplica:       openOurs,
 	etcdPlain:        openStack(stack.Etcd{}.Start),
 	etcdAsync:        openStack(stack.Etcd{Async: true}.Start),

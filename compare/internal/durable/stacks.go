@@ -14,6 +14,8 @@ import (
 // The names of the sides that compare the cores.
 const (
 	ourCore          = "this core"
+	coreOnGRPC       = "raftgrpc"
+	coreOnHTTP       = "rafthttp"
 	ourReplica       = "package replica"
 	etcdPlain        = "etcd raft"
 	etcdAsync        = "etcd raft, async"
@@ -35,20 +37,35 @@ func Stacks(dir string) func(measure.Scale) []measure.Case {
 			stackWrites(1).rounds(9),
 			stackWrites(64),
 			stackWrites(512),
+			grpcWrites("grpc", "the core on `raftgrpc`", Config{}, 64),
+			grpcWrites("grpc", "the core on `raftgrpc`", Config{}, 512),
+			grpcWrites("grpctls", "the core on `raftgrpc` with TLS", Config{TLS: true}, 64),
+			grpcWrites("grpctls", "the core on `raftgrpc` with TLS", Config{TLS: true}, 512),
 		)
 	}
 }
 
-func stackWrites(clients int) scenario {
-	unbatched := []string{etcdPlain, etcdAsync}
-	s := writes("stack", "the core on disks and sockets", Config{}, clients)
+func warmWrites(name, about string, cfg Config, clients int) scenario {
+	s := writes(name, about, cfg, clients)
 	s.run = func(c *cluster) {
-		c.start(setup{})
+		c.start(setup{Config: cfg})
 		// A new log behaves differently until it has been compacted a few times.
 		const size = 16 << 10
 		c.load(c.leader, Load{Clients: 64, Size: size, Count: c.scale.Of(8 * stack.SnapshotBytes / size)})
 		c.writeApart(clients)
 	}
+	return s
+}
+
+func grpcWrites(name, about string, cfg Config, clients int) scenario {
+	s := warmWrites(name, about, cfg, clients)
+	s.libraries = []string{coreOnGRPC, coreOnHTTP}
+	return s
+}
+
+func stackWrites(clients int) scenario {
+	unbatched := []string{etcdPlain, etcdAsync}
+	s := warmWrites("stack", "the core on disks and sockets", Config{}, clients)
 	s.libraries = slices.Concat([]string{ourCore, ourReplica}, unbatched)
 	if clients > 1 {
 		s.libraries = append(s.libraries, etcdBatched, etcdAsyncBatched)
@@ -70,7 +87,13 @@ func openStack(start func(stack.Config) (stack.Member, error)) func(Config) (nod
 }
 
 func (n *stackNode) start(_ int, s *state) (err error) {
-	n.member, err = n.startMember(stack.Config{ID: n.cfg.ID, Dir: n.cfg.Dir, Listen: n.cfg.Listen, Members: n.cfg.Members, State: stackMachine{s}})
+	cfg := stack.Config{ID: n.cfg.ID, Dir: n.cfg.Dir, Listen: n.cfg.Listen, Members: n.cfg.Members, State: stackMachine{s}}
+	if n.cfg.TLS {
+		if cfg.TLS, err = tlsFiles.Load(nil); err != nil {
+			return err
+		}
+	}
+	n.member, err = n.startMember(cfg)
 	return err
 }
 

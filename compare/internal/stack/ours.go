@@ -12,7 +12,6 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/rafthttp"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftpb"
 )
@@ -27,7 +26,7 @@ type ours struct {
 	raft      *raft.Node
 	disk      *raftlog.Log
 	log       *raftlog.Group
-	transport *rafthttp.Transport
+	transport transport
 	state     StateMachine
 
 	term     atomic.Uint64
@@ -53,7 +52,12 @@ type snapshot struct {
 }
 
 // Ours starts a member with raft.Node, raftlog and rafthttp.
-func Ours(cfg Config) (Member, error) {
+func Ours(cfg Config) (Member, error) { return startOurs(cfg, overHTTP) }
+
+// OursOnGRPC is like Ours, with raftgrpc.
+func OursOnGRPC(cfg Config) (Member, error) { return startOurs(cfg, overGRPC) }
+
+func startOurs(cfg Config, over carrier) (Member, error) {
 	disk, err := raftlog.Open(cfg.Dir, raftlog.Options{ID: cfg.ID})
 	if err != nil {
 		return nil, err
@@ -78,29 +82,13 @@ func Ours(cfg Config) (Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := n.startTransport(cfg); err != nil {
+	if n.transport, err = over.connect(cfg, n.raft); err != nil {
 		return nil, err
 	}
 	spawn(n.runLoop)
 	spawn(n.runSaver)
 	spawn(func() error { return n.toApply.drain(n.applyReadys) })
 	return n, nil
-}
-
-func (n *ours) startTransport(cfg Config) (err error) {
-	n.transport, err = rafthttp.New(rafthttp.Config{ID: cfg.ID, ClusterID: 1, Raft: rafthttp.ForNode(n.raft), Plaintext: true})
-	if err != nil {
-		return err
-	}
-	for id, address := range cfg.Members {
-		if id == cfg.ID {
-			continue
-		}
-		if err := n.transport.AddPeer(id, "http://"+address); err != nil {
-			return err
-		}
-	}
-	return serve(cfg.Listen, n.transport.Handler())
 }
 
 func (n *ours) Leader() uint64 { return n.raft.Status().Lead }

@@ -6,6 +6,7 @@ package stack
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"log"
@@ -33,6 +34,7 @@ type Config struct {
 	Listen  string
 	Members map[uint64]string // host and port, by id
 	State   StateMachine
+	TLS     *tls.Config // only for our transports; may be nil
 }
 
 // StateMachine is called by one goroutine at a time.
