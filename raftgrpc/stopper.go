@@ -53,7 +53,8 @@ func (s *Stopper) enter() (entered bool) {
 // ctx limits steps 1 and 3. If it ends first, Shutdown still closes member, begins the server's Stop, and returns an
 // error that matches the context's. Otherwise it returns the error of Close.
 //
-// Shutdown can drain only a server that runs through its Serve method. With ServeHTTP, gRPC has no GracefulStop.
+// The server must run through its Serve method. With ServeHTTP, GracefulStop panics: close the member, and then shut
+// down the http.Server.
 func (s *Stopper) Shutdown(ctx context.Context, server *grpc.Server, member io.Closer) error {
 	s.mu.Lock()
 	s.stopping = true

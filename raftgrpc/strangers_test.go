@@ -50,7 +50,7 @@ func meetings(t *testing.T) []meeting {
 	const (
 		notLoopback = "not on a loopback address"
 		alert       = "remote error: tls"
-		stranger    = "certificate does not name"
+		stranger    = `certificate does not name (the host in )?\\?"one\.test` // and not the caller's warning about itself
 	)
 	return []meeting{
 		{name: "member", memberTLS: two, serverTLS: two, inner: one, outer: one, distant: true},
