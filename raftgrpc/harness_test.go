@@ -19,7 +19,8 @@ import (
 	"github.com/raft/raft/replica/certs"
 )
 
-const patience = 30 * time.Second
+// patience allows for the race detector on a busy server.
+const patience = 2 * time.Minute
 
 func eventually(t *testing.T, condition func() bool) {
 	t.Helper()

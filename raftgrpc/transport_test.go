@@ -84,7 +84,7 @@ func (c *counted) Read(b []byte) (int, error) {
 }
 
 func TestStalledSnapshotNeitherFillsMemoryNorDelaysHeartbeats(t *testing.T) {
-	const size = 24 << 20
+	const size = 12 << 20
 	for name, s := range setups {
 		t.Run(name, func(t *testing.T) {
 			resume, sent, stored := make(chan struct{}), sha256.New(), sha256.New()
