@@ -55,6 +55,7 @@ func TestDocsOfCoreShowTestedCode(t *testing.T) {
 	pages, err := fs.Glob(files, "docs/core/*.md")
 	require.NoError(t, err)
 	require.NotEmpty(t, pages)
+	pages = append(pages, "docs/grpc.md")
 	for _, name := range []string{"calls", "changing", "groups", "leading", "state-machine"} {
 		pages = append(pages, "docs/program/"+name+".md")
 	}
