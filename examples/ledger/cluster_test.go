@@ -108,6 +108,10 @@ func (c *cluster) signal(signal syscall.Signal, members ...int) {
 // end sends a signal, and returns how the process has exited.
 func (c *cluster) end(i int, signal syscall.Signal) error {
 	c.signal(signal, i)
+	return c.wait(i)
+}
+
+func (c *cluster) wait(i int) error {
 	defer func() { c.processes[i] = nil }()
 	return c.processes[i].Wait()
 }

@@ -158,7 +158,7 @@ func (c *cluster) majorityIsLost() {
 }
 
 func (c *cluster) leaderStopsGracefully() {
-	leader, second, _ := c.leader()
+	leader, second, third := c.leader()
 	const traceID = "0af7651916cd43dd8448eb211c80319c"
 	sampled := metadata.AppendToOutgoingContext(c.Context(), "traceparent", "00-"+traceID+"-b7ad6b7169203331-01")
 	_, err := c.clients[leader].Transfer(sampled, deposit("traced"))
@@ -178,7 +178,14 @@ func (c *cluster) leaderStopsGracefully() {
 		})
 	}
 	assert.Eventually(c, func() bool { return written.Load() > 50 }, patience, poll)
-	assert.NoError(c, c.end(leader, syscall.SIGTERM))
+	c.signal(syscall.SIGSTOP, second, third) // keeps the calls open
+	c.signal(syscall.SIGTERM, leader)
+	assert.Eventually(c, func() bool {
+		_, err := c.clients[leader].Transfer(c.Context(), &ledgerpb.TransferRequest{})
+		return status.Code(err) == codes.Unavailable
+	}, patience, poll)
+	c.signal(syscall.SIGCONT, second, third)
+	assert.NoError(c, c.wait(leader))
 	clients.Wait()
 	c.requireBalance(second, "stop", written.Load())
 	if c.layer == onReplica {

@@ -14,6 +14,7 @@ import (
 var fixedNames = []string{
 	"docs/README.md",
 	"docs/errors.md",
+	"docs/grpc.md",
 	"docs/upgrading.md#repair-a-stored-confstate",
 	"docs/core/configuration-changes.md",
 	"docs/core/contract.md",
