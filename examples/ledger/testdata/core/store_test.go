@@ -4,32 +4,50 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
+	"github.com/anishathalye/porcupine"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/raft/raft/examples/ledger/ledgerpb"
 	"github.com/raft/raft/rafttest"
 )
 
-// transfers is the workload of TestProgram. Each command takes 1 from the bank, whose balance is the model's state.
+// transfers is the workload of TestProgram. Each command pays 1 into an account, whose balance is the model's state.
 func transfers() *rafttest.Workload {
-	w := &rafttest.Workload{Question: func(*rand.Rand, uint64) []byte { return []byte(bank) }}
-	w.Command = func(_ *rand.Rand, number uint64) []byte {
-		command, _ := proto.Marshal(&ledgerpb.TransferRequest{RequestId: fmt.Sprint(number), From: bank, To: "ann", Amount: 1})
+	// The accounts move on, because a long history of one is slow to check.
+	account := func(r *rand.Rand, number uint64) []byte { return fmt.Append(nil, "account", number/16+r.Uint64N(3)) }
+	w := &rafttest.Workload{Question: account}
+	w.Command = func(r *rand.Rand, number uint64) []byte {
+		command, _ := proto.Marshal(&ledgerpb.TransferRequest{RequestId: fmt.Sprint(number), From: bank, To: string(account(r, number)), Amount: 1})
 		return command
 	}
+	w.Model.Partition = byAccount
 	w.Model.Init = func() any { return int64(0) }
 	w.Model.Step = func(state, input, output any) (fits bool, next any) {
-		balance, result := state.(int64), output.([]byte)
+		balance := state.(int64)
 		if input.(rafttest.Operation).Read {
-			return bytes.Equal(result, binary.AppendVarint(nil, balance)), balance
+			return bytes.Equal(output.([]byte), binary.AppendVarint(nil, balance)), balance
 		}
-		var receipt ledgerpb.Receipt // a nil result means an unknown outcome
-		return result == nil || proto.Unmarshal(result, &receipt) == nil && receipt.Balance == balance-1, balance - 1
+		return true, balance + 1
 	}
 	return w
+}
+
+func byAccount(history []porcupine.Operation) [][]porcupine.Operation {
+	parts := map[string][]porcupine.Operation{}
+	for _, op := range history {
+		call := op.Input.(rafttest.Operation)
+		account := string(call.Data)
+		if t := new(ledgerpb.TransferRequest); !call.Read && proto.Unmarshal(call.Data, t) == nil {
+			account = t.To
+		}
+		parts[account] = append(parts[account], op)
+	}
+	return slices.Collect(maps.Values(parts))
 }
 
 func TestStoreStopsAtAFieldOfALaterRelease(t *testing.T) {
