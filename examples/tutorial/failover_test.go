@@ -199,3 +199,38 @@ func TestHandoverTriesNextVoter(t *testing.T) {
 		require.Equal(c, uint64(3), c.members[1].node.Status().Lead)
 	})
 }
+
+// slowState takes long for each command once slow is set.
+type slowState struct {
+	stateMachine
+	slow *atomic.Bool
+}
+
+func (s slowState) Apply(command []byte) ([]byte, error) {
+	if s.slow.Load() {
+		time.Sleep(4 * electionTimeout)
+	}
+	return s.stateMachine.Apply(command)
+}
+
+func (s slowState) Close() error { return closeState(s.stateMachine) }
+
+func TestSuccessionDoesNotWaitForApply(t *testing.T) {
+	withCluster(t, variant{}, func(c *cluster) {
+		var slow atomic.Bool
+		c.restartOn(&links{}, func(cfg *config) {
+			if cfg.id != 1 {
+				cfg.state = slowState{cfg.state, &slow}
+			}
+		})
+		term := c.members[1].node.Status().Term
+		slow.Store(true)
+		c.mustWrite(1, "key", "third")
+		c.kill(1)
+		time.Sleep(2 * tick)
+		require.NotEqual(c, uint64(1), c.members[2].node.Status().Lead)
+		require.NotEqual(c, uint64(1), c.members[3].node.Status().Lead)
+		time.Sleep(10 * electionTimeout)
+		require.Greater(c, c.members[2].node.Status().Term, term)
+	})
+}

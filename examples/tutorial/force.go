@@ -43,7 +43,7 @@ func force(cfg config) (end logEnd, err error) {
 	if end, err = scanLog(m.group, m.applied.Index); err != nil {
 		return end, err
 	}
-	if m.id == old.ID || m.addressOf(m.id) != "" || slices.Contains(end.members, m.id) {
+	if m.id == old.ID || m.applied.Addresses[m.id] != "" || slices.Contains(end.members, m.id) {
 		return end, fmt.Errorf("id %d was used in the old cluster: copy the directory to an unused id, and pass that as -id", m.id)
 	}
 	// These files stop only the old member, which cannot start under this id.

@@ -137,18 +137,12 @@ func (m *member) applyConfChange(e *raftpb.Entry) error {
 	return m.writeBatch()
 }
 
-func (m *member) addressOf(id uint64) string {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.applied.Addresses[id]
-}
+func (m *member) addressOf(id uint64) string { return (*m.addresses.Load())[id] }
 
 func (m *member) setAddress(id uint64, address string) {
-	addresses := map[uint64]string{} // a copy, because Commit may have kept the old map
+	addresses := map[uint64]string{} // a copy, because others may still use the old map
 	maps.Copy(addresses, m.applied.Addresses)
 	addresses[id] = address
-	m.mu.Lock()
-	defer m.mu.Unlock()
 	m.applied.Addresses = addresses
 }
 

@@ -22,6 +22,7 @@ func (m *member) onRemoved(uint64) {
 
 // updatePeers makes the transport agree with the applied configuration.
 func (m *member) updatePeers() {
+	m.addresses.Store(new(m.applied.Addresses))
 	m.setMembers(m.conf)
 	for id, address := range m.applied.Addresses {
 		switch {
