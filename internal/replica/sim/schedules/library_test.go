@@ -21,7 +21,7 @@ var ofLibrary = []saved{
 		undo: replace("internal/replica/belonging/removal.go",
 			`s.hasLeft(f.From) && slices.Contains(m.Conf.GetVoters(), s.self())`, `s.hasLeft(f.From) && m != nil`),
 		breaks: mutants.Recovery,
-		schedule: `seed 5, 1 members, snapshots after 1839 bytes
+		schedule: `seed 342, 1 members, snapshots after 1839 bytes
 173 kill 1 1 5
 329 replace 1 2 1
 361 replace 1 3 1
@@ -247,7 +247,7 @@ var ofLibrary = []saved{
 		name:   "a handover for the balance blames no disk if all have just become slow",
 		undo:   replace("internal/replica/engine/leader_balance.go", `e.own.HasSlowerDisk(&to.Host, e.now)`, `e.own.Load.Slower(to.Load)`),
 		breaks: mutants.NoFalseAlarm,
-		schedule: `seed 41, 3 members, snapshots after 2506 bytes, 3 groups, with lasting faults
+		schedule: `seed 77, 3 members, snapshots after 2506 bytes, 3 groups, with lasting faults
 0 large 0 84 1000000 group 1
 1 try-stop 0 8 1000000 group 1
 2 mend 0 47 1000000 group 1

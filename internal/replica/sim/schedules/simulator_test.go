@@ -185,7 +185,7 @@ var ofSimulator = []saved{
 		name:   "a call that adds a member of another cluster takes effect after one that has asked for a non-voter",
 		undo:   replace("internal/replica/sim/machine/events.go", `c.role = &role{member: e.other}`, ``),
 		breaks: mutants.Roles,
-		schedule: `seed 106, 3 members, snapshots after 1497 bytes, 3 groups, beside another cluster
+		schedule: `seed 208, 3 members, snapshots after 1497 bytes, 3 groups, beside another cluster
 30 restore 3 10008 1000000 group 2
 97 restore 2 10048 1000000 group 2
 182 replace 3 5 3 group 2
@@ -200,7 +200,7 @@ var ofSimulator = []saved{
 		name:   "a host with few writes is the last to measure that all disks are quick again",
 		undo:   replace("internal/replica/sim/machine/trials_status.go", `r.excuseOldAverages(&s)`, ``),
 		breaks: mutants.NoFalseAlarm,
-		schedule: `seed 14, 5 members, snapshots after 3851 bytes, 3 groups, with lasting faults
+		schedule: `seed 138, 5 members, snapshots after 3851 bytes, 3 groups, with lasting faults
 0 no-snapshots 3 87 1000000 group 1
 1 slow-disks 0 31 1000000 group 1
 2 try-add 3 10 1000000 group 1
