@@ -21,6 +21,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/rafthttp"
 )
 
 // TestMain lets the tests run this binary as the program.
@@ -251,4 +253,24 @@ func TestRequestWithoutAHostIsServed(t *testing.T) {
 	w := httptest.NewRecorder()
 	config{}.authorize(http.NotFoundHandler()).ServeHTTP(w, &http.Request{Method: "GET"})
 	require.Equal(t, http.StatusNotFound, w.Code)
+}
+
+// A proxy on this server makes a stranger look local.
+func TestPlainHTTPRefusesMembersBehindAProxy(t *testing.T) {
+	t.Parallel()
+	for _, insecure := range []bool{false, true} {
+		p := newProcesses(t)
+		p.start(fmt.Sprint("-insecure=", insecure))
+		p.request("/read", questionFor("key"), p.addresses[0])
+		for _, header := range []string{"X-Forwarded-For", "X-Real-Ip", "Forwarded"} {
+			r, err := http.NewRequest("GET", "http://"+p.addresses[0]+rafthttp.Path, nil)
+			require.NoError(t, err)
+			r.Header.Set("Raft-Version", "1")
+			r.Header.Set(header, "192.0.2.1")
+			resp, err := httpClient.Do(r)
+			require.NoError(t, err)
+			require.NoError(t, resp.Body.Close())
+			require.Equal(t, !insecure, resp.StatusCode == http.StatusForbidden, header)
+		}
+	}
 }

@@ -46,6 +46,18 @@ func (c config) authorize(next http.Handler) http.Handler {
 	}))
 }
 
+// refuseProxies guards the route of the members, because a proxy on this server makes a stranger look local.
+// rafthttp leaves that to a program that has its own dialer.
+func (c config) refuseProxies(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if h := r.Header; c.tls == nil && !c.insecure && h.Get("X-Forwarded-For")+h.Get("X-Real-Ip")+h.Get("Forwarded") != "" {
+			http.Error(w, "without -tls or -insecure, members must not connect through a proxy", http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
 func isLoopback(address string) bool {
 	host := (&url.URL{Host: address}).Hostname()
 	return host == "localhost" || net.ParseIP(host).IsLoopback()
