@@ -75,6 +75,36 @@ func TestForReplicaChecksTheConfig(t *testing.T) {
 	}
 }
 
+func TestGroupsOfAHostShareItsServer(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	listeners := map[uint64]net.Listener{1: listen(t), 2: listen(t)}
+	addresses := map[uint64]string{1: listeners[1].Addr().String(), 2: listeners[2].Addr().String()}
+	groups := map[uint64][]*counterMember{}
+	for id, l := range listeners {
+		var stopper raftgrpc.Stopper
+		server := grpc.NewServer(stopper.Option())
+		cfg := replica.Config{ID: id, Dir: t.TempDir(), Members: addresses, Logger: slog.New(slog.DiscardHandler)}
+		require.NoError(t, raftgrpc.ForReplica(server, &cfg))
+		host, err := replica.NewHost(cfg)
+		require.NoError(t, err)
+		go server.Serve(l)
+		defer func() { require.NoError(t, stopper.Shutdown(ctx, server, host)) }()
+		for _, group := range []uint64{1, 2} {
+			member, err := replica.Start(ctx, host, replica.Group{ID: group}, new(Counter))
+			require.NoError(t, err)
+			groups[group] = append(groups[group], member)
+		}
+	}
+	for _, members := range groups {
+		for i, member := range members {
+			sum, err := member.Do(ctx, 1)
+			require.NoError(t, err)
+			require.Equal(t, i+1, sum)
+		}
+	}
+}
+
 // padded is a Counter whose snapshots exceed all of gRPC's limits.
 type padded struct {
 	Counter
