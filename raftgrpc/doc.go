@@ -41,6 +41,10 @@
 // Without Config.TLS, all members must be on loopback, and callers from other servers are refused. Config.Plaintext
 // lifts that limit. Then every caller of your server can act as a member, even if the server itself uses TLS.
 //
+// A cluster that is wholly on loopback trusts local callers: all of them without Config.TLS, and with it those whose
+// certificate names localhost. A proxy or a forwarded port on that server makes its callers look local. So set
+// Config.TLS there, and use the server's host name in the members' addresses.
+//
 // This package does not guard your own services. Authorize their callers yourself.
 //
 // # Your server

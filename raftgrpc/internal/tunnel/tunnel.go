@@ -1,5 +1,5 @@
 // Package tunnel carries connections in gRPC streams. It does not know who is a member: the protocol inside each
-// connection checks that, with TLS of its own. So no setting of the gRPC server, and no proxy, can let a stranger in.
+// connection checks that, with TLS of its own, whatever the settings of the gRPC server are.
 package tunnel
 
 //go:generate env GOWORK=off go -C ../../../tools run ./genproto raftgrpc/internal/tunnel/tunnel.proto
