@@ -179,14 +179,17 @@ func (c *cluster) leaderStopsGracefully() {
 	}
 	assert.Eventually(c, func() bool { return written.Load() > 50 }, patience, poll)
 	c.signal(syscall.SIGSTOP, second, third) // keeps the calls open
+	time.Sleep(10 * poll)
 	c.signal(syscall.SIGTERM, leader)
 	assert.Eventually(c, func() bool {
 		_, err := c.clients[leader].Transfer(c.Context(), &ledgerpb.TransferRequest{})
 		return status.Code(err) == codes.Unavailable
 	}, patience, poll)
+	stalled := written.Load()
 	c.signal(syscall.SIGCONT, second, third)
 	assert.NoError(c, c.wait(leader))
 	clients.Wait()
+	require.Greater(c, written.Load(), stalled, "the open calls must succeed")
 	c.requireBalance(second, "stop", written.Load())
 	if c.layer == onReplica {
 		require.Regexp(c, `"Name":"commit".*"TraceID":"`+traceID, c.output(leader))
