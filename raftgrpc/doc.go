@@ -38,12 +38,11 @@
 // credentials, so it may admit clients without certificates, or stand behind a proxy that ends TLS. The price is that
 // members encrypt their traffic twice.
 //
-// Without Config.TLS, all members must be on loopback, and callers from other servers are refused. Config.Plaintext
-// lifts that limit. Then every caller of your server can act as a member, even if the server itself uses TLS.
+// Config.TLS is required, also on loopback, because a proxy makes its callers look local. With Config.Plaintext
+// instead, every caller of your server can act as a member, even if the server itself uses TLS.
 //
-// A cluster that is wholly on loopback trusts local callers: all of them without Config.TLS, and with it those whose
-// certificate names localhost. A proxy or a forwarded port on that server makes its callers look local. So set
-// Config.TLS there, and use the server's host name in the members' addresses.
+// If the members' addresses are on loopback, any certificate of the CA that names localhost is a member's. So if
+// clients have such certificates, use the server's host name in the addresses.
 //
 // This package does not guard your own services. Authorize their callers yourself.
 //

@@ -27,7 +27,7 @@ func ExampleNew() {
 
 		server := grpc.NewServer()
 		defer server.Stop()
-		transport, err := raftgrpc.New(server, raftgrpc.Config{ID: id, ClusterID: 7, Raft: raftgrpc.ForNode(node)})
+		transport, err := raftgrpc.New(server, raftgrpc.Config{ID: id, ClusterID: 7, Plaintext: true, Raft: raftgrpc.ForNode(node)})
 		check(err)
 		defer transport.Stop()
 		for peer, address := range addresses {

@@ -37,8 +37,8 @@ func (c *Counter) Restore(r io.Reader) error {
 	return err
 }
 
-// Three members run on loopback, each on a gRPC server of its own. On separate servers, also set Config.TLS, and give
-// the gRPC server the same configuration with grpc.Creds.
+// Three members run on loopback, each on a gRPC server of its own. In production, set Config.TLS instead of Plaintext,
+// and give the gRPC server the same configuration with grpc.Creds.
 func ExampleForReplica() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -52,7 +52,7 @@ func ExampleForReplica() {
 
 		var stopper raftgrpc.Stopper
 		server := grpc.NewServer(stopper.Option())
-		cfg := replica.Config{ID: id, Dir: dir, Members: addresses, Logger: slog.New(slog.DiscardHandler)}
+		cfg := replica.Config{ID: id, Dir: dir, Members: addresses, Plaintext: true, Logger: slog.New(slog.DiscardHandler)}
 		check(raftgrpc.ForReplica(server, &cfg))
 		member, err = replica.Open(ctx, cfg, new(Counter))
 		check(err)

@@ -14,7 +14,7 @@ import (
 
 // "grpcurl describe" fails if it cannot resolve one of the listed services, or a file that one of those imports.
 func TestReflectionResolvesOurNames(t *testing.T) {
-	e, l := newEndpoint(t, raftgrpc.Config{ID: 1, ClusterID: 7}, grpc.NewServer()), listen(t)
+	e, l := newEndpoint(t, raftgrpc.Config{ID: 1, ClusterID: 7, Plaintext: true}, grpc.NewServer()), listen(t)
 	reflection.Register(e.server)
 	go e.server.Serve(l)
 	conn, err := grpc.NewClient("passthrough:///"+l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))

@@ -17,9 +17,8 @@ import (
 // sets cfg.Listener and cfg.Dial. Call it when cfg is otherwise complete, before the server's Serve. Then pass cfg
 // to replica.Open, once.
 //
-// The addresses in cfg are those of the members' gRPC servers. Beyond loopback, cfg needs TLS or Plaintext. Without
-// either, ForReplica sets cfg.Plaintext, and itself refuses all other servers. As with any Dial, the member does not
-// check the form of an address that you later pass to Add or Move.
+// The addresses in cfg are those of the members' gRPC servers. cfg needs TLS or Plaintext, also on loopback. As with any
+// Dial, the member does not check the form of an address that you later pass to Add or Move.
 //
 // If cfg has a Dial, that opens the connections below gRPC. The options apply to them too, except for
 // grpc.WithContextDialer. An error matches [replica.ErrConfig].
@@ -27,21 +26,20 @@ func ForReplica(server grpc.ServiceRegistrar, cfg *replica.Config, options ...gr
 	if cfg.Listener != nil || cfg.Listen != "" {
 		return fmt.Errorf("%w: Listener and Listen must not be set with raftgrpc, because the gRPC server listens", replica.ErrConfig)
 	}
-	confined := cfg.TLS == nil && !cfg.Plaintext
+	if cfg.TLS == nil && !cfg.Plaintext {
+		return fmt.Errorf("%w: %s", replica.ErrConfig, needsTLS)
+	}
 	if cfg.Dial == nil {
 		if err := checkAddresses(cfg); err != nil {
 			return err
 		}
-	} else if confined {
-		return fmt.Errorf("%w: Dial may lead to other servers: %s", replica.ErrConfig, tunnel.Advice)
 	}
-	t := tunnel.New(tunnel.Config{TLS: cfg.TLS, Confined: confined, Dial: cfg.Dial, Options: options})
+	t := tunnel.New(tunnel.Config{TLS: cfg.TLS, Dial: cfg.Dial, Options: options})
 	if err := t.Register(server); err != nil {
 		return fmt.Errorf("%w: %w", replica.ErrConfig, err)
 	}
 	cfg.Listener = t
 	cfg.Dial = t.Dial
-	cfg.Plaintext = cfg.Plaintext || confined
 	return nil
 }
 

@@ -54,14 +54,13 @@ func TestForReplicaChecksTheConfig(t *testing.T) {
 		cfg     replica.Config
 		problem string
 	}{
-		{"loopback", replica.Config{Address: "localhost:1", Peers: []string{" [::1]:2", ""}}, ""},
-		{"Members", replica.Config{Members: map[uint64]string{1: "localhost:1", 2: "two.test:1"}}, "two.test"},
-		{"Peers", replica.Config{Address: "localhost:1", Peers: []string{"two.test:1"}}, "two.test"},
-		{"Address", replica.Config{Address: "two.test:1"}, "two.test"},
+		{"loopback", replica.Config{Address: "localhost:1", Peers: []string{"[::1]:2"}}, "or Config.Plaintext"},
+		{"another server", replica.Config{Members: map[uint64]string{1: "localhost:1", 2: "two.test:1"}}, "or Config.Plaintext"},
+		{"untidy Peers", replica.Config{Address: "localhost:1", Peers: []string{" [::1]:2", ""}, Plaintext: true}, ""},
 		{"Plaintext", replica.Config{Address: "two.test:1", Plaintext: true}, ""},
 		{"no host", replica.Config{Address: "0.0.0.0:1", Plaintext: true}, "0.0.0.0"},
 		{"no port", replica.Config{Members: map[uint64]string{1: "two.test"}, Plaintext: true}, "two.test"},
-		{"Dial", replica.Config{Dial: dialLoopback}, "Dial"},
+		{"Dial", replica.Config{Dial: dialLoopback}, "or Config.Plaintext"},
 		{"Listen", replica.Config{Listen: ":1"}, "Listen"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -84,7 +83,7 @@ func TestGroupsOfAHostShareItsServer(t *testing.T) {
 	for id, l := range listeners {
 		var stopper raftgrpc.Stopper
 		server := grpc.NewServer(stopper.Option())
-		cfg := replica.Config{ID: id, Dir: t.TempDir(), Members: addresses, Logger: slog.New(slog.DiscardHandler)}
+		cfg := replica.Config{ID: id, Dir: t.TempDir(), Members: addresses, Plaintext: true, Logger: slog.New(slog.DiscardHandler)}
 		require.NoError(t, raftgrpc.ForReplica(server, &cfg))
 		host, err := replica.NewHost(cfg)
 		require.NoError(t, err)
@@ -133,7 +132,7 @@ func TestNewMemberFetchesALargeSnapshot(t *testing.T) {
 	secure := newCA(t)("members")
 	open := func(id uint64, machine *padded) (*replica.Member[*padded, int, int], string) {
 		server, l := newServer(secure), listen(t)
-		cfg := replica.Config{ID: id, Members: map[uint64]string{id: l.Addr().String()}, Join: id > 1, TLS: secure}
+		cfg := replica.Config{ID: id, Members: map[uint64]string{id: l.Addr().String()}, Join: id > 1, TLS: secure, Plaintext: secure == nil}
 		member := openMachine(t, server, cfg, machine)
 		go server.Serve(l)
 		return member, l.Addr().String()
@@ -190,7 +189,7 @@ func TestShutdown(t *testing.T) {
 			grpc_health_v1.RegisterHealthServer(servers[0], service)
 			var members []*counterMember
 			for i, server := range servers {
-				members = append(members, openMember(t, server, replica.Config{ID: uint64(i + 1), Members: addresses}))
+				members = append(members, openMember(t, server, replica.Config{ID: uint64(i + 1), Members: addresses, Plaintext: true}))
 				service.member = members[0]
 			}
 			for i, server := range servers {

@@ -16,9 +16,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/metadata"
 
 	"github.com/raft/raft/raftgrpc"
+	"github.com/raft/raft/rafthttp"
 	"github.com/raft/raft/replica"
 )
 
@@ -31,10 +31,11 @@ type meeting struct {
 	// The caller: the TLS inside its streams, and that of gRPC.
 	inner, outer *tls.Config
 	distant      bool
-	forwardedFor string
 	// refusal matches the caller's error. It is empty if the caller counts as member 1.
 	refusal string
 }
+
+const hostOne, hostTwo = "one.test", "two.test"
 
 func meetings(t *testing.T) []meeting {
 	issue := newCA(t)
@@ -48,9 +49,8 @@ func meetings(t *testing.T) []meeting {
 	withoutCertificate.Certificates = nil
 	withoutCertificate.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &tls.Certificate{}, nil }
 	const (
-		notLoopback = "not on a loopback address"
-		alert       = "remote error: tls"
-		stranger    = `certificate does not name (the host in )?\\?"one\.test` // and not the caller's warning about itself
+		alert    = "remote error: tls"
+		stranger = `certificate does not name (the host in )?\\?"one\.test` // and not the caller's warning about itself
 	)
 	return []meeting{
 		{name: "member", memberTLS: two, serverTLS: two, inner: one, outer: one, distant: true},
@@ -61,11 +61,6 @@ func meetings(t *testing.T) []meeting {
 		{name: "no certificate", memberTLS: two, serverTLS: public, inner: withoutCertificate, outer: anonymous, distant: true, refusal: alert},
 		{name: "another CA", memberTLS: two, serverTLS: public, inner: foreign, outer: anonymous, distant: true, refusal: alert},
 		{name: "no TLS inside", memberTLS: two, serverTLS: two, outer: client, distant: true, refusal: "requires it|HTTP request to an HTTPS server"},
-		{name: "loopback"},
-		{name: "loopback, through a proxy", forwardedFor: "127.0.0.1"},
-		{name: "another server", distant: true, refusal: notLoopback},
-		{name: "another server, through a proxy", forwardedFor: "192.0.2.1", refusal: notLoopback},
-		{name: "TLS only on the gRPC server", serverTLS: two, outer: client, distant: true, refusal: notLoopback},
 		{name: "another server, with Plaintext", plaintext: true, distant: true},
 	}
 }
@@ -77,26 +72,12 @@ func (m meeting) serve(server *grpc.Server, l net.Listener) {
 	go server.Serve(l)
 }
 
-// hosts returns those of the two members. Without TLS or Plaintext, they must be on loopback.
-func (m meeting) hosts() (one, two string) {
-	if m.memberTLS == nil && !m.plaintext {
-		return "127.0.0.1", "127.0.0.1"
-	}
-	return "one.test", "two.test"
-}
-
 func (m meeting) dialOptions() []grpc.DialOption {
 	security := insecure.NewCredentials()
 	if m.outer != nil {
 		security = credentials.NewTLS(m.outer)
 	}
-	forward := func(ctx context.Context, d *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
-		if m.forwardedFor != "" {
-			ctx = metadata.AppendToOutgoingContext(ctx, "x-forwarded-for", m.forwardedFor)
-		}
-		return open(ctx, d, cc, method, o...)
-	}
-	return []grpc.DialOption{grpc.WithTransportCredentials(security), grpc.WithStreamInterceptor(forward)}
+	return []grpc.DialOption{grpc.WithTransportCredentials(security)}
 }
 
 func (m meeting) check(t *testing.T, err error) {
@@ -110,7 +91,6 @@ func (m meeting) check(t *testing.T, err error) {
 
 // introduce returns nil if a Transport with the receiver's Config accepts the caller.
 func (m meeting) introduce(t *testing.T, receiver raftgrpc.Config) error {
-	hostOne, hostTwo := m.hosts()
 	l := listen(t)
 	receiver.ID, receiver.TLS, receiver.Plaintext = 2, m.memberTLS, m.plaintext
 	receiver.ClusterID = cmp.Or(receiver.ClusterID, 7)
@@ -139,8 +119,20 @@ func TestOnlyMembersReachTheCore(t *testing.T) {
 	}
 }
 
+// A proxy on loopback may add no header, so nothing tells its callers from local members.
+func TestCoreNeedsTLSOrPlaintext(t *testing.T) {
+	onlyForServers := &tls.Config{GetCertificate: newCA(t)("two.test").GetCertificate}
+	for _, secure := range []*tls.Config{nil, onlyForServers} {
+		server := grpc.NewServer()
+		_, err := raftgrpc.New(server, raftgrpc.Config{ID: 1, ClusterID: 7, Raft: &endpoint{}, TLS: secure, AdvertiseURL: "localhost:1"})
+		require.ErrorIs(t, err, rafthttp.ErrConfig)
+		require.ErrorContains(t, err, "or Config.Plaintext")
+		require.Empty(t, server.GetServiceInfo())
+	}
+}
+
 func TestCoreRefusesAnotherCluster(t *testing.T) {
-	require.ErrorContains(t, meeting{}.introduce(t, raftgrpc.Config{ClusterID: 8}), "wrong-cluster")
+	require.ErrorContains(t, meeting{plaintext: true}.introduce(t, raftgrpc.Config{ClusterID: 8}), "wrong-cluster")
 }
 
 // The server and the Transport share a configuration that asks clients for no certificate.
@@ -165,14 +157,10 @@ func TestCoreDemandsCertificatesThatTheServerDoesNot(t *testing.T) {
 func TestOnlyMembersReachReplica(t *testing.T) {
 	for _, m := range meetings(t) {
 		t.Run(m.name, func(t *testing.T) {
-			hostOne, hostTwo := m.hosts()
 			first, second := listen(t), listen(t)
 			members := map[uint64]string{1: addressOf(hostOne, first), 2: addressOf(hostTwo, second)}
 
-			receiver := replica.Config{ID: 2, Members: members, TLS: m.memberTLS, Plaintext: m.plaintext}
-			if m.memberTLS != nil || m.plaintext {
-				receiver.Dial = dialLoopback
-			}
+			receiver := replica.Config{ID: 2, Members: members, TLS: m.memberTLS, Plaintext: m.plaintext, Dial: dialLoopback}
 			server := newServer(m.serverTLS)
 			two := openMember(t, server, receiver, grpc.WithTransportCredentials(insecure.NewCredentials()))
 			m.serve(server, second)

@@ -16,7 +16,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/sys/origin"
 	"github.com/raft/raft/raftgrpc/internal/tunnel"
 	"github.com/raft/raft/rafthttp"
 	"github.com/raft/raft/raftpb"
@@ -28,11 +27,15 @@ const Method = tunnel.Method
 // DefaultBackoffMax is the default of Config.BackoffMax: the longest pause between two attempts to connect.
 const DefaultBackoffMax = 500 * time.Millisecond
 
+// needsTLS also holds on loopback: a proxy in front of the user's API makes its callers look local.
+const needsTLS = "raftgrpc needs Config.TLS with a client certificate, or Config.Plaintext if every caller of the " +
+	"gRPC server may act as a member"
+
 // Config configures a [Transport]. [rafthttp.Config] describes all fields. These matter most:
 //
 //	ID, ClusterID  required, and never 0
 //	Raft           required: the result of ForNode
-//	TLS            required beyond loopback: the CA, and this member's certificate for both directions
+//	TLS            required unless Plaintext is set: the CA, and this member's certificate for both directions
 //	Snapshots      stores the snapshots that peers send with SendSnapshot
 //	AdvertiseURL   this member's host:port; set it and AdmitPeer if members can be added
 //	OnRemoved      called when a peer says that this member was removed
@@ -65,8 +68,7 @@ type Transport struct {
 	server  *http.Server
 	serving sync.WaitGroup
 
-	scheme       string
-	onlyLoopback bool
+	scheme string
 }
 
 // New returns a Transport without peers, and registers it on server. Call it before the server's Serve, and call
@@ -74,11 +76,14 @@ type Transport struct {
 // grpc.WithContextDialer: use Config.DialContext. An error matches [rafthttp.ErrConfig].
 func New(server grpc.ServiceRegistrar, cfg Config, options ...grpc.DialOption) (*Transport, error) {
 	mutual := cfg.TLS != nil && (len(cfg.TLS.Certificates) > 0 || cfg.TLS.GetClientCertificate != nil)
-	below := tunnel.Config{TLS: cfg.TLS.Clone(), Confined: !mutual && !cfg.Plaintext, Options: options}
+	if !mutual && !cfg.Plaintext {
+		return nil, fmt.Errorf("%w: %s", rafthttp.ErrConfig, needsTLS)
+	}
+	below := tunnel.Config{TLS: cfg.TLS.Clone(), Options: options}
 	if dial := cfg.DialContext; dial != nil {
 		below.Dial = func(ctx context.Context, address string) (net.Conn, error) { return dial(ctx, "tcp", address) }
 	}
-	t := &Transport{tunnel: tunnel.New(below), scheme: "http://", onlyLoopback: below.Confined && below.Dial == nil}
+	t := &Transport{tunnel: tunnel.New(below), scheme: "http://"}
 	listener := net.Listener(t.tunnel)
 	if cfg.TLS != nil {
 		t.scheme = "https://"
@@ -126,11 +131,8 @@ func serverTLS(cfg *tls.Config, mutual bool) *tls.Config {
 func (t *Transport) urlOf(address string) (string, error) {
 	address = strings.TrimPrefix(address, t.scheme)
 	host, port, err := net.SplitHostPort(address)
-	switch {
-	case err != nil || port == "" || strings.Contains(address, "/"):
+	if err != nil || port == "" || strings.Contains(address, "/") {
 		return "", fmt.Errorf("%w: %q is not host:port", rafthttp.ErrURL, address)
-	case t.onlyLoopback && !origin.IsLoopback(host):
-		return "", fmt.Errorf("%w: %q is not a loopback address: %s", rafthttp.ErrURL, address, tunnel.Advice)
 	}
 	if !strings.Contains(host, "%25") { // a URL escapes the zone of an IPv6 address
 		address = strings.Replace(address, "%", "%25", 1)
@@ -139,8 +141,8 @@ func (t *Transport) urlOf(address string) (string, error) {
 }
 
 // AddPeer adds a peer: this member connects to it, and accepts its connections. address is the host:port of the
-// peer's gRPC server. If the peer was added before, AddPeer only changes the address. An address beyond loopback
-// needs Config.TLS or Config.Plaintext. An error matches [rafthttp.ErrPeerID], [rafthttp.ErrURL] or [rafthttp.ErrStopped].
+// peer's gRPC server. If the peer was added before, AddPeer only changes the address. An error matches
+// [rafthttp.ErrPeerID], [rafthttp.ErrURL] or [rafthttp.ErrStopped].
 func (t *Transport) AddPeer(id uint64, address string) error {
 	u, err := t.urlOf(address)
 	if err != nil {

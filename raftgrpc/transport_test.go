@@ -40,7 +40,7 @@ func (s setup) pair(t *testing.T, sink rafthttp.SnapshotSink) (one, two *endpoin
 	}
 	for i, l := range listeners {
 		server := newServer(secure)
-		members[i] = newEndpoint(t, raftgrpc.Config{ID: uint64(i + 1), ClusterID: 7, TLS: secure, Snapshots: sink}, server)
+		members[i] = newEndpoint(t, raftgrpc.Config{ID: uint64(i + 1), ClusterID: 7, TLS: secure, Plaintext: secure == nil, Snapshots: sink}, server)
 		require.NoError(t, members[i].AddPeer(uint64(2-i), listeners[1-i].Addr().String()))
 		if s.serveHTTP {
 			web := &http.Server{Handler: server, Protocols: new(http.Protocols)}
@@ -193,8 +193,8 @@ func TestReconnection(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				toTwo, toOne := &link{Listener: bufconn.Listen(1 << 20)}, &link{}
 				toOne.down.Store(true) // or member 2 would end the pauses of member 1 by connecting
-				one := newEndpoint(t, raftgrpc.Config{ID: 1, ClusterID: 7, DialContext: toTwo.dial}, grpc.NewServer())
-				two := newEndpoint(t, raftgrpc.Config{ID: 2, ClusterID: 7, DialContext: toOne.dial}, grpc.NewServer())
+				one := newEndpoint(t, raftgrpc.Config{ID: 1, ClusterID: 7, Plaintext: true, DialContext: toTwo.dial}, grpc.NewServer())
+				two := newEndpoint(t, raftgrpc.Config{ID: 2, ClusterID: 7, Plaintext: true, DialContext: toOne.dial}, grpc.NewServer())
 				go two.server.Serve(toTwo)
 				require.NoError(t, two.AddPeer(1, "one:1"))
 				require.NoError(t, one.AddPeer(2, "two:1"))
@@ -216,21 +216,19 @@ func TestReconnection(t *testing.T) {
 
 func TestAddresses(t *testing.T) {
 	for _, tt := range []struct {
-		address   string
-		plaintext bool
-		want      string // the URL, or a part of the error
+		address string
+		want    string // the URL, or a part of the error
 	}{
-		{"127.0.0.1:1", false, "http://127.0.0.1:1"},
-		{"http://localhost:1", false, "http://localhost:1"},
-		{"two.test:1", false, "not a loopback address"},
-		{"two.test:1", true, "http://two.test:1"},
-		{"[fe80::1%lo]:1", true, "http://[fe80::1%25lo]:1"},
-		{"https://localhost:1", false, "not host:port"},
-		{"dns:///localhost:1", false, "not host:port"},
-		{"localhost", false, "not host:port"},
+		{"127.0.0.1:1", "http://127.0.0.1:1"},
+		{"http://localhost:1", "http://localhost:1"},
+		{"two.test:1", "http://two.test:1"},
+		{"[fe80::1%lo]:1", "http://[fe80::1%25lo]:1"},
+		{"https://localhost:1", "not host:port"},
+		{"dns:///localhost:1", "not host:port"},
+		{"localhost", "not host:port"},
 	} {
 		t.Run(tt.address, func(t *testing.T) {
-			cfg := raftgrpc.Config{ID: 1, ClusterID: 7, Plaintext: tt.plaintext}
+			cfg := raftgrpc.Config{ID: 1, ClusterID: 7, Plaintext: true}
 			nowhere := &link{}
 			nowhere.down.Store(true)
 			if tt.want[:4] == "http" {
@@ -248,7 +246,7 @@ func TestAddresses(t *testing.T) {
 }
 
 func TestServerTakesOneMember(t *testing.T) {
-	first := newEndpoint(t, raftgrpc.Config{ID: 1, ClusterID: 7}, grpc.NewServer())
-	_, err := raftgrpc.New(first.server, raftgrpc.Config{ID: 2, ClusterID: 7, Raft: first})
+	first := newEndpoint(t, raftgrpc.Config{ID: 1, ClusterID: 7, Plaintext: true}, grpc.NewServer())
+	_, err := raftgrpc.New(first.server, raftgrpc.Config{ID: 2, ClusterID: 7, Plaintext: true, Raft: first})
 	require.ErrorIs(t, err, rafthttp.ErrConfig)
 }

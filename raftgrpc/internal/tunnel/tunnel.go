@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"net/http"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -21,11 +20,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
-
-	"github.com/raft/raft/internal/sys/origin"
 )
 
 // The names in tunnel.proto.
@@ -38,15 +34,10 @@ const (
 // writeBuffer lets a batch of the members' messages share a system call.
 const writeBuffer = 128 << 10
 
-// Advice says how to allow members on other servers.
-const Advice = "set Config.TLS with a client certificate, or Config.Plaintext if all callers of the gRPC server may act as members"
-
 // Config configures a Tunnel.
 type Config struct {
 	// TLS secures the gRPC connections that the Tunnel dials. It may be nil.
 	TLS *tls.Config
-	// Confined refuses connections from and to other servers.
-	Confined bool
 	// Dial opens the connections below gRPC. Default: TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// Options may replace the credentials that follow from TLS.
@@ -99,10 +90,6 @@ func (t *Tunnel) serve(_ any, s grpc.ServerStream) error {
 	if !ok {
 		return status.Error(codes.Internal, "raftgrpc: an interceptor has removed the caller's address from the context")
 	}
-	if t.cfg.Confined && (origin.IsRemoteIP(fmt.Sprint(caller.Addr)) || origin.IsForwarded(headerOf(s.Context()))) {
-		return status.Error(codes.PermissionDenied,
-			"raftgrpc: the caller is not on a loopback address, and the receiver demands no certificate; on the receiver, "+Advice)
-	}
 	ctx, abort := context.WithCancel(s.Context())
 	defer abort()
 	c := newConn(caller.LocalAddr, asTCP(caller.Addr), abort)
@@ -114,15 +101,6 @@ func (t *Tunnel) serve(_ any, s grpc.ServerStream) error {
 	case <-t.closed:
 	}
 	return nil
-}
-
-func headerOf(ctx context.Context) http.Header {
-	md, _ := metadata.FromIncomingContext(ctx)
-	header := http.Header{}
-	for name, values := range md {
-		header[http.CanonicalHeaderKey(name)] = values
-	}
-	return header
 }
 
 // asTCP restores the type of a TCP address, of which grpc.Server.ServeHTTP keeps only the text. Package replica
@@ -172,9 +150,6 @@ func (t *Tunnel) Dial(ctx context.Context, address string) (net.Conn, error) {
 
 // newClient returns a client that uses only this socket.
 func (t *Tunnel) newClient(socket net.Conn, address string) (*grpc.ClientConn, error) {
-	if t.cfg.Confined && origin.IsRemoteIP(fmt.Sprint(socket.RemoteAddr())) {
-		return nil, fmt.Errorf("raftgrpc: %q leads to %v, which is not a loopback address: %s", address, socket.RemoteAddr(), Advice)
-	}
 	security := insecure.NewCredentials()
 	if t.cfg.TLS != nil {
 		config := t.cfg.TLS.Clone()

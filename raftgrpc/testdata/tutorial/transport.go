@@ -31,7 +31,7 @@ func (m *member) startTransport() (err error) {
 		Raft:        m.transport.adapter,
 		Snapshots:   m,
 		TLS:         m.tls,
-		Plaintext:   m.insecure,
+		Plaintext:   m.tls == nil, // then the API lets its callers change the members, too
 		DialContext: m.dialPeer,
 		Logger:      m.logger,
 		OnRemoved:   m.onRemoved,
@@ -44,7 +44,7 @@ func (m *member) startTransport() (err error) {
 		return err
 	}
 	mux := http.NewServeMux()
-	mux.Handle(raftgrpc.Method, m.transport.grpc)
+	mux.Handle(raftgrpc.Method, m.refuseProxies(m.transport.grpc))
 	mux.Handle("/", m.handler())
 	m.transport.server = &http.Server{Handler: mux, ReadHeaderTimeout: requestTimeout, Protocols: new(http.Protocols)}
 	m.transport.server.Protocols.SetHTTP1(true)
