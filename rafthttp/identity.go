@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/raft/raft/internal/sys/certname"
-	"github.com/raft/raft/internal/sys/origin"
 )
 
 // A CA may sign the certificates of many services, so its signature alone makes no member. The URL that a sender
@@ -84,7 +83,7 @@ func (t *Transport) isCertificateFor(cs tls.ConnectionState, remote string, host
 	if name := t.cfg.TLS.ServerName; name != "" {
 		hosts = []string{name}
 	}
-	if origin.IsRemoteIP(remote) || !certname.OnLoopback(t.memberHosts()...) { // then localhost proves nothing
+	if isRemoteIP(remote) || !certname.OnLoopback(t.memberHosts()...) { // then localhost proves nothing
 		hosts = slices.DeleteFunc(slices.Clone(hosts), certname.IsCommon)
 	}
 	// A callback that checks only the CA and the host name, like that of replica/certs, refuses the name below.

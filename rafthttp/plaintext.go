@@ -1,14 +1,17 @@
 package rafthttp
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
+	"strings"
 
-	"github.com/raft/raft/internal/sys/origin"
+	"github.com/raft/raft/internal/sys/certname"
 )
 
 // Without client certificates, and without Config.Plaintext, a cluster must stay on one server. A remote address on
@@ -23,7 +26,7 @@ func (c *Config) isConfined() bool { return !c.Plaintext && !c.requireClientCert
 // then only the connection tells.
 func (c *Config) parsePeerURL(raw string) (*url.URL, error) {
 	u, err := parseURL(raw, c.TLS != nil)
-	if err == nil && c.isConfined() && c.DialContext == nil && !origin.IsLoopback(u.Hostname()) {
+	if err == nil && c.isConfined() && c.DialContext == nil && !isLoopback(u.Hostname()) {
 		return nil, fmt.Errorf("%w: %q is not a loopback address: %s", ErrURL, raw, plaintextAdvice)
 	}
 	return u, err
@@ -40,7 +43,7 @@ func (t *Transport) connect(ctx context.Context, base *url.URL) (net.Conn, error
 		return nil, err
 	}
 	_, isTLS := c.(interface{ ConnectionState() tls.ConnectionState })
-	if t.cfg.isConfined() && !isTLS && origin.IsRemoteIP(fmt.Sprint(c.RemoteAddr())) {
+	if t.cfg.isConfined() && !isTLS && isRemoteIP(fmt.Sprint(c.RemoteAddr())) {
 		abort(c)
 		return nil, handshakeError{fmt.Errorf("%w: %q leads to %v, which is not a loopback address: %s",
 			ErrURL, base, c.RemoteAddr(), plaintextAdvice)}
@@ -51,9 +54,32 @@ func (t *Transport) connect(ctx context.Context, base *url.URL) (net.Conn, error
 // checkOrigin refuses a request that may come from a stranger on another server.
 func (t *Transport) checkOrigin(r *http.Request) error {
 	// With a dialer of its own, the program may end TLS at proxies, which check their clients.
-	if t.cfg.isConfined() && (origin.IsRemoteIP(r.RemoteAddr) || t.cfg.DialContext == nil && origin.IsForwarded(r.Header)) {
+	if t.cfg.isConfined() && (isRemoteIP(r.RemoteAddr) || t.cfg.DialContext == nil && isForwarded(r.Header)) {
 		return refusalWithAdvice(ReasonUnverified, "the sender is not on a loopback address, and the receiver demands no certificate; "+
 			"on the receiver, %s", plaintextAdvice)
 	}
 	return nil
+}
+
+// isForwarded reports whether a proxy says that the request comes from another server.
+func isForwarded(header http.Header) bool {
+	for _, name := range []string{"X-Forwarded-For", "X-Real-Ip", "Forwarded"} {
+		for field := range strings.FieldsFuncSeq(strings.Join(header.Values(name), ","), func(r rune) bool { return r == ',' || r == ';' }) {
+			if isRemoteIP(strings.Trim(strings.TrimPrefix(strings.ToLower(strings.TrimSpace(field)), "for="), `"`)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func isLoopback(host string) bool {
+	return certname.IsCommon(host) || net.ParseIP(host).IsLoopback()
+}
+
+// isRemoteIP takes an address with or without a port. It is false for that of a Unix socket, or of a network in memory.
+func isRemoteIP(address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	ip, err := netip.ParseAddr(cmp.Or(host, strings.Trim(address, "[]")))
+	return err == nil && !ip.IsLoopback()
 }
