@@ -34,6 +34,7 @@ var tablePeers = []Mutant{
 		Number: "201c", Name: "applicant-wakes-no-group", File: "internal/replica/belonging/requests.go",
 		Change:   "A resting leader does not wake for a member that asks to be added.",
 		Expected: rules(Convergence),
+		Test:     "TestScripts",
 		Old:      "\ts.do(Wake{})\n",
 		New:      "",
 	},
