@@ -36,7 +36,7 @@ func TestTutorial(t *testing.T) {
 		testWith(t, tutorial, string(source), "TestProgram", "TestDemo", "TestKillLosesNoAcknowledgedWrite")
 	})
 	t.Run("only gRPC", func(t *testing.T) { // as the file's comments say
-		tier.Slow(t)
+		tier.Long(t)
 		edited := string(source)
 		for from, to := range map[string]string{"m.transport.server.Serve(": "m.transport.grpc.Serve(", "_ = m.transport.server.Close()": "m.transport.grpc.Stop()"} {
 			require.Contains(t, edited, from)
