@@ -68,6 +68,9 @@ func (a api) names() names {
 			all[path+"."+name] = o
 			if to := target(p, name); to != nil {
 				delete(hidden, qualified(to))
+				if a[to.Pkg().Path()] != nil && to != o {
+					continue // an alias of a public type, whose members have their names there
+				}
 			}
 			if _, isType := o.(*types.TypeName); isType {
 				all.addMembers(path+"."+name, o.Type())
