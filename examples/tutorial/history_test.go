@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -56,8 +57,14 @@ func (a *historyAdapter) Apply(command []byte) string {
 	return orPanic(result, a.commit())
 }
 
+// Snapshot writes at once, because a stateMachine has only one frozen view at a time.
 func (a *historyAdapter) Snapshot() (func(io.Writer) error, error) {
-	return a.state().Snapshot, a.state().Freeze()
+	if err := a.state().Freeze(); err != nil {
+		return nil, err
+	}
+	var snapshot bytes.Buffer
+	err := a.state().Snapshot(&snapshot)
+	return func(w io.Writer) error { _, err := snapshot.WriteTo(w); return err }, err
 }
 
 func (a *historyAdapter) Restore(r io.Reader) error {
