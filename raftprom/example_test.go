@@ -3,6 +3,7 @@ package raftprom_test
 import (
 	"context"
 	"fmt"
+	"io"
 	"log"
 	"log/slog"
 	"net/http"
@@ -19,6 +20,15 @@ import (
 	"github.com/raft/raft/raftprom"
 	"github.com/raft/raft/replica"
 )
+
+// echo is a state machine without a state.
+type echo struct{}
+
+func (echo) Apply(n int) int         { return n }
+func (echo) Restore(io.Reader) error { return nil }
+func (echo) Snapshot() (func(io.Writer) error, error) {
+	return func(io.Writer) error { return nil }, nil
+}
 
 func must[T any](value T, err error) T {
 	if err != nil {

@@ -19,15 +19,6 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-// echo is a state machine without a state.
-type echo struct{}
-
-func (echo) Apply(n int) int         { return n }
-func (echo) Restore(io.Reader) error { return nil }
-func (echo) Snapshot() (func(io.Writer) error, error) {
-	return func(io.Writer) error { return nil }, nil
-}
-
 func newCluster(t *testing.T, n int) *rafttest.Cluster[echo, int, int] {
 	c := rafttest.NewCluster(t, n, func(string) echo { return echo{} })
 	_, err := c.Member(1).Do(t.Context(), 1)
