@@ -25,8 +25,8 @@ import (
 	"github.com/raft/raft/replica/certs"
 )
 
-// TestPage builds both programs as docs/grpc.md says, and runs each as processes with TLS.
-func TestPage(t *testing.T) {
+// TestProgramsOfThePage builds both programs as docs/grpc.md says, and runs each as processes with TLS.
+func TestProgramsOfThePage(t *testing.T) {
 	for _, layer := range []string{onReplica, onCore} {
 		t.Run(layer, func(t *testing.T) {
 			t.Parallel()
