@@ -4,7 +4,8 @@
 //
 // [Member], [Host] and [Database] give the series of the methods WritePrometheus. [Node] is for programs on the core,
 // and uses the same names where the meaning is the same. So the alert rules in replica/admin/deploy/alerts.yml work
-// with all of them. A program without Prometheus' client needs none of this: package admin serves the same text.
+// with all of them, though [Node] lists some that never fire for it. A program without Prometheus' client needs none of
+// this: package admin serves the same text.
 //
 // # Labels
 //
