@@ -34,23 +34,27 @@ func (o options) runBeside(cases []measure.Case, progress io.Writer) (all []meas
 
 // alternate starts a child of each build, and lets them take turns in a case.
 func (o options) alternate(c measure.Case, turns int, progress io.Writer) (_ []measure.Result, finished int, _ error) {
-	dir, err := os.MkdirTemp(o.dir, "compare-")
+	parent, err := filepath.Abs(o.dir)
+	if err != nil {
+		return nil, 0, err
+	}
+	dir, err := os.MkdirTemp(parent, "compare-")
 	if err != nil {
 		return nil, 0, err
 	}
 	defer os.RemoveAll(dir)
-	present, err := child.Start(dir)
+	present, err := child.Start(".")
 	if err != nil {
 		return nil, 0, err
 	}
 	defer present.Stop()
-	other, err := child.StartProgram(o.beside, dir)
+	other, err := child.StartProgram(o.beside, filepath.Dir(o.beside)) // there it finds its own tutorial
 	if err != nil {
 		return nil, 0, fmt.Errorf("-beside: %w", err)
 	}
 	defer other.Stop()
 
-	job := Job{Title: c.Title(), Scale: measure.Scale(o.scale)}
+	job := Job{Title: c.Title(), Scale: measure.Scale(o.scale), Dir: dir}
 	c.Sides = []measure.Side{
 		{Library: "this build", Run: job.in(present)},
 		{Library: filepath.Base(o.beside), Run: job.in(other), OtherBuild: true},
@@ -62,6 +66,7 @@ func (o options) alternate(c measure.Case, turns int, progress io.Writer) (_ []m
 type Job struct {
 	Title string
 	Scale measure.Scale
+	Dir   string // for the members' files
 }
 
 // in returns a function that takes the next turn in a child.
@@ -71,9 +76,9 @@ func (j Job) in(build *child.Process) func() (measure.Sample, error) {
 	}
 }
 
-// side returns this library's side of the case. It keeps its files in the working directory.
+// side returns this library's side of the case.
 func (j Job) side() (measure.Side, error) {
-	for _, k := range kinds(".") {
+	for _, k := range kinds(j.Dir) {
 		for _, c := range k.cases(j.Scale) {
 			if c.Title() == j.Title {
 				return c.Sides[0], nil

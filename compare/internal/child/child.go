@@ -100,7 +100,7 @@ func Start(dir string) (*Process, error) {
 	return StartProgram(name, dir)
 }
 
-// StartProgram is Start for another build of this program.
+// StartProgram is Start for another program that calls Serve.
 func StartProgram(name, dir string) (*Process, error) {
 	name, err := filepath.Abs(name)
 	if err != nil {

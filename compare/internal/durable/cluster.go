@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -33,6 +34,7 @@ type cluster struct {
 	ctx     context.Context
 	fail    context.CancelCauseFunc
 	library string
+	program string // the path of the members' executable
 	dir     string
 	scale   measure.Scale
 	figures []measure.Figure
@@ -56,10 +58,18 @@ func runScenario(scenario func(*cluster), library, dir string, scale measure.Sca
 	if err != nil {
 		return measure.Sample{}, err
 	}
+	locate := programs[library]
+	if locate == nil {
+		locate = os.Executable
+	}
+	program, err := locate()
+	if err != nil {
+		return measure.Sample{}, err
+	}
 	limit := time.Duration(float64(patience) * max(1, float64(scale)))
 	ctx, cancel := context.WithTimeoutCause(context.Background(), limit, fmt.Errorf("not done after %v", limit))
 	defer cancel()
-	c := &cluster{library: library, dir: dir, scale: scale, pause: pause}
+	c := &cluster{library: library, program: program, dir: dir, scale: scale, pause: pause}
 	c.ctx, c.fail = context.WithCancelCause(ctx)
 	defer c.stop()
 	scenario(c)
@@ -199,7 +209,7 @@ func (c *cluster) findRoles() {
 }
 
 func (c *cluster) spawn(id uint64) {
-	p, err := child.Start(c.dir)
+	p, err := child.StartProgram(c.program, c.dir)
 	c.check(err)
 	c.processes[id], c.killed[id] = p, false
 }

@@ -77,9 +77,6 @@ var openers = map[string]func(Config) (node, error){
 	Dragonboat: openDragonboat,
 	bareLimit:  openBare,
 
-	ourCore:          openStack(stack.Ours),
-	coreOnHTTP:       openStack(stack.Ours),
-	coreOnGRPC:       openStack(stack.OursOnGRPC),
 	ourReplica:       openOurs,
 	etcdPlain:        openStack(stack.Etcd{}.Start),
 	etcdAsync:        openStack(stack.Etcd{Async: true}.Start),
@@ -87,8 +84,18 @@ var openers = map[string]func(Config) (node, error){
 	etcdAsyncBatched: openStack(stack.Etcd{Async: true, Batched: true}.Start),
 }
 
+// programs has the libraries whose members run in another program than this one.
+var programs = map[string]func() (path string, _ error){
+	ourCore:    stack.Tutorial,
+	coreOnHTTP: stack.Tutorial,
+	coreOnGRPC: stack.TutorialOnGRPC,
+}
+
 // Member is the service of a child that runs members. Most methods take the id of a member.
 type Member struct {
+	// Tutorial starts the member, if this process is one of programs.
+	Tutorial func(stack.Config) (stack.Member, error)
+
 	mu      sync.Mutex
 	members [members + 1]*member // by id
 }
@@ -116,7 +123,11 @@ func (m *Member) Open(cfg Config, _ *bool) (err error) {
 	}
 	n := &member{cfg: cfg, states: make([]state, cfg.Groups+1)}
 	n.empty = measure.Memory()
-	if n.node, err = openers[cfg.Library](cfg); err != nil {
+	open := openers[cfg.Library]
+	if m.Tutorial != nil {
+		open = openStack(m.Tutorial)
+	}
+	if n.node, err = open(cfg); err != nil {
 		return err
 	}
 	if cfg.Commands != plainBytes && cfg.Library != Ours {

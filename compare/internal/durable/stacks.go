@@ -25,8 +25,8 @@ const (
 
 // StackSettings describes the settings of the cores.
 func StackSettings() string {
-	return fmt.Sprintf("Stacks: Node, raftlog and rafthttp in the loop of examples/kv, with a snapshot after each %d MiB; "+
-		"etcd's Node, wal and rafthttp with the same limits, and snapshots only in memory; "+
+	return fmt.Sprintf("Stacks: examples/tutorial with its defaults, without its HTTP API and its map; "+
+		"etcd's Node, wal and rafthttp with the same limits, and a snapshot in memory after each %d MiB; "+
 		"async means AsyncStorageWrites; all leaders send while they write", stack.SnapshotBytes>>20)
 }
 

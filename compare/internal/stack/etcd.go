@@ -130,7 +130,7 @@ func (n *etcd) propose(ctx context.Context, data []byte) error {
 }
 
 func (n *etcd) proposeBatch(entries []*raftpb.Entry) error {
-	runtime.Gosched() // lets more clients join the batch, like Yield in our core
+	runtime.Gosched() // lets more clients join the batch
 	entries = append(entries, n.proposals.takeAll()...)
 	return n.Step(context.Background(), &raftpb.Message{Type: raftpb.MsgProp.Enum(), Entries: entries})
 }

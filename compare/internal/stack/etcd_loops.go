@@ -57,7 +57,7 @@ func (n *etcd) handleReady(rd raft.Ready, leads bool) error {
 
 var noHardState = &raftpb.HardState{}
 
-// runAsyncLoop hands the work to a saver and an applier, as our loop does.
+// runAsyncLoop hands the work to a saver and an applier.
 func (n *etcd) runAsyncLoop() error {
 	toSave := newQueue[*raftpb.Message]()
 	toApply := newQueue[*raftpb.Message]()

@@ -1,5 +1,5 @@
-// Package stack joins a Raft core with a log on disk and a transport, as its users do. Ours has the loop of
-// examples/kv. Etcd has etcd's raft with its own wal and rafthttp.
+// Package stack joins a Raft core with a log on disk and a transport, as its users do. Tutorial is
+// examples/tutorial. Etcd has etcd's raft with its own wal and rafthttp.
 //
 // A member starts with an empty directory, and runs until its process ends. An error of its disk ends the process.
 package stack
@@ -19,11 +19,11 @@ import (
 
 const (
 	tick = 50 * time.Millisecond
-	// SnapshotBytes is the size of the entries between two snapshots. It is the default of package replica.
+	// SnapshotBytes is the size of the entries between two of etcd's snapshots. It is the default of package replica.
 	SnapshotBytes = 8 << 20
 )
 
-// ErrRepeat means that a write was refused, or may have been lost with a leader. Unlike examples/kv, a benchmark
+// ErrRepeat means that a write was refused, or may have been lost with a leader. A benchmark
 // can afford to apply such a write twice.
 var ErrRepeat = errors.New("the write must be repeated")
 
@@ -34,7 +34,7 @@ type Config struct {
 	Listen  string
 	Members map[uint64]string // host and port, by id
 	State   StateMachine
-	TLS     *tls.Config // only for our transports; may be nil
+	TLS     *tls.Config // only for the tutorial; may be nil
 }
 
 // StateMachine is called by one goroutine at a time.
@@ -110,7 +110,7 @@ func (q *queue[T]) drain(handle func([]T) error) error {
 // idSize is the size of the request's id, which precedes the command in an entry.
 const idSize = 8
 
-// requests links committed entries to the clients that wait for them. Both libraries use it.
+// requests links committed entries to the clients that wait for them.
 type requests struct {
 	state  StateMachine
 	lastID atomic.Uint64 // its first byte is the member's id
