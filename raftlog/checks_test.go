@@ -1,7 +1,6 @@
 package raftlog
 
 import (
-	"bytes"
 	"encoding/binary"
 	"hash/crc32"
 	"math"
@@ -101,32 +100,19 @@ func TestForeignFileHeaderIsRefused(t *testing.T) {
 	}
 }
 
-// readable is a File that can only be read.
-type readable struct {
-	File
-	content []byte
-}
-
-func (r readable) ReadAt(b []byte, at int64) (int, error) {
-	return bytes.NewReader(r.content).ReadAt(b, at)
-}
-
-func (r readable) Size() (int64, error) { return int64(len(r.content)), nil }
-
 func TestWalkStopsAtMalformedData(t *testing.T) {
 	emptyFrame := make([]byte, alignment+frameHeaderSize)
 	seal(0).putFrameHeader(emptyFrame[alignment:], alignment)
 	for name, content := range map[string][]byte{
 		"a cut header":                  {byte(kindNote), cutVarint},
 		"a cut body":                    {byte(kindNote), 1, 2, 0},
-		"a huge size":                   varints(uint64(kindNote), 1, 2*largePiece),
+		"a huge size":                   varints(uint64(kindNote), 1, maxPayload),
 		"a record without a frame":      append(make([]byte, alignment+frameHeaderSize), rawRecord(kindNote)...),
 		"a record after the last frame": append(emptyFrame, rawRecord(kindNote)...),
 	} {
-		w := walk{file: &file{file: readable{content: content}}}
+		w := walk{file: &file{}, rest: content}
 		_, _, err := w.next()
 		require.ErrorIs(t, err, ErrDamaged, name)
-		require.LessOrEqual(t, cap(w.window), largePiece, name)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/raft/raft/internal/sys/fileread"
 	"github.com/raft/raft/internal/sys/oserr"
 )
 
@@ -126,9 +127,9 @@ func withCause(err, cause error) error {
 
 // frameBegun reports whether the header of a frame with records follows the file's last frame.
 func (f *file) frameBegun() (bool, error) {
-	w := walk{file: f}
-	header, err := w.at(f.end, frameHeaderSize)
-	size, ok := f.seal.frameSize(header, f.end)
+	var header [frameHeaderSize]byte
+	n, err := fileread.At(f.file, header[:], f.end)
+	size, ok := f.seal.frameSize(header[:n], f.end)
 	return ok && size > 0, err
 }
 
