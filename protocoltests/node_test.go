@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -73,6 +75,29 @@ func TestNodeYield(t *testing.T) {
 		rd := <-node.Ready()
 		require.Len(t, rd.Entries, 2)
 		require.Equal(t, "second", string(rd.Entries[1].Data))
+	})
+}
+
+// Clients that one commit has woken propose before the Node makes its next Ready.
+func TestNodeGathersProposalsByDefault(t *testing.T) {
+	race.Skip(t) // the race detector shuffles the order of goroutines
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	synctest.Test(t, func(t *testing.T) {
+		const clients, waves = 64, 20
+		node, disk := onlyVoter(t)
+		readys := 0
+		for range waves {
+			for range clients {
+				go func() { assert.NoError(t, node.Propose(t.Context(), []byte("command"))) }()
+			}
+			applied := 0
+			handleUntil(t, node, disk, func(rd raft.Ready) bool {
+				readys += min(1, len(rd.Entries))
+				applied += len(rd.CommittedEntries)
+				return applied == clients
+			})
+		}
+		assert.Less(t, readys, 4*waves)
 	})
 }
 
