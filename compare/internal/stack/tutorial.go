@@ -13,15 +13,19 @@ import (
 // Tutorial and TutorialOnGRPC return the path of a program that runs a member of examples/tutorial, as a child of package
 // durable. The first call builds it in compare/bin, so the working directory must be in this module.
 var (
-	Tutorial       = sync.OnceValues(func() (string, error) { return buildTutorial("tutorial") })
+	Tutorial = sync.OnceValues(func() (string, error) {
+		return buildTutorial("tutorial", testdata+"measured_http.go")
+	})
 	TutorialOnGRPC = sync.OnceValues(func() (string, error) {
-		return buildTutorial("tutorial-grpc", "raftgrpc/testdata/tutorial/transport.go")
+		return buildTutorial("tutorial-grpc", testdata+"measured_grpc.go", "raftgrpc/testdata/tutorial/transport.go")
 	})
 )
 
-// buildTutorial compiles the tutorial's own files, which no package can import, together with testdata/member.go.
-// A replacement takes the place of the file with its name.
-func buildTutorial(name string, replacements ...string) (string, error) {
+const testdata = "compare/internal/stack/testdata/"
+
+// buildTutorial compiles the tutorial's own files, which no package can import, with measured.go and further files.
+// One of those replaces the tutorial's file of the same name.
+func buildTutorial(name string, further ...string) (string, error) {
 	root, err := goCommand("list", "-m", "-f", "{{.Dir}}", "github.com/raft/raft")
 	if err != nil {
 		return "", err
@@ -30,7 +34,7 @@ func buildTutorial(name string, replacements ...string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	for _, file := range append(replacements, "compare/internal/stack/testdata/member.go") {
+	for _, file := range append(further, testdata+"measured.go") {
 		files = append(files, filepath.Join(root, file))
 	}
 	source := filepath.Join(root, "compare", "internal", "stack", name) // exists only in the overlay

@@ -24,7 +24,8 @@ type transport struct {
 
 func (m *member) startTransport() (err error) {
 	m.transport.adapter = raftgrpc.ForNode(m.node)
-	m.transport.grpc = grpc.NewServer(grpc.ConnectionTimeout(requestTimeout))
+	m.transport.grpc = grpc.NewServer(grpc.ConnectionTimeout(requestTimeout),
+		grpc.StaticStreamWindowSize(4<<20), grpc.StaticConnWindowSize(4<<20)) // else each message causes a ping
 	m.transport.Transport, err = raftgrpc.New(m.transport.grpc, raftgrpc.Config{
 		ID:          m.id,
 		ClusterID:   m.cluster,

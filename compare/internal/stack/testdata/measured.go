@@ -31,7 +31,7 @@ func startMeasured(c stack.Config) (stack.Member, error) {
 		return nil, err
 	}
 	cfg.logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError})) // peers come and go
-	m, err := start(cfg)
+	m, err := startServing(cfg)
 	return measuredMember{m}, err
 }
 
