@@ -9,7 +9,7 @@
 //	go -C compare run . -manual ../docs/figures.md -rounds 3
 //
 // With -beside, it measures this library against another version of it. Copy this directory into a clone of that
-// version, and build it there. The two builds take turns, which last a fraction of a second in most cases with one group:
+// version, and build it there. Leave the program in that directory. The two builds take turns, which last a fraction of a second in most cases with one group:
 //
 //	go -C compare run . -beside ../../old/compare/compare -run service-1x1:
 //

@@ -23,7 +23,7 @@ const (
 )
 
 var topics = []topic{
-	{"**The core** with `raftlog` and `rafthttp`, and with `Yield`, `FollowerCommit` and `BackgroundFetch` set, on disks and sockets: writes of 1 to 512 clients", etcdAtBest, "`stack-"},
+	{"**The core** in the tutorial, with `raftlog` and `rafthttp`, on disks and sockets: writes of 1 to 512 clients", etcdAtBest, "`stack-"},
 	{"The core in memory, with simulated round trips of 100 ms: mean time of steady writes, with as many appends in flight", etcdRaft, "`far-steady`"},
 	{"… if etcd's raft allows more appends in flight, or its caller batches", etcdRaft, "^… mean, if etcd's"},
 	{"The core in memory, with the default window and simulated round trips of 100 ms: slowest write in a burst of 150 to 250", etcdRaft, "`far-bursts`"},
