@@ -234,6 +234,31 @@ func TestOutcomesWithoutMajority(t *testing.T) {
 	})
 }
 
+// A write that waits when its member stops or is removed ends at once, but is not refused: it may still be applied.
+func TestWaitingWriteHasUnknownOutcome(t *testing.T) {
+	for refusal, end := range map[error]func(*member){
+		errStopped: func(m *member) { m.stop(nil) },
+		errRemoved: func(m *member) { m.refuse(errRemoved) },
+	} {
+		withCluster(t, variant{}, func(c *cluster) {
+			c.stop(2)
+			c.stop(3)
+			m, began := c.members[1], time.Now()
+			time.AfterFunc(tick, func() { end(m) })
+			_, err := m.write(c.deadline(), commandToSet("key", "appended"))
+			require.ErrorIs(c, err, errUnknownOutcome)
+			require.NotErrorIs(c, err, refusal)
+			require.Equal(c, tick, time.Since(began))
+			_, err = m.write(c.deadline(), commandToSet("key", "refused"))
+			require.ErrorIs(c, err, refusal)
+			c.stop(1)
+			require.NoError(c, c.restart(1))
+			require.NoError(c, c.restart(2))
+			c.requireState(2, "appended", 1, 2, 3)
+		})
+	}
+}
+
 func TestCloseHandsOverLeadership(t *testing.T) {
 	withCluster(t, variant{}, func(c *cluster) {
 		c.stop(1)
