@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -9,7 +10,9 @@ import (
 	"path/filepath"
 
 	"github.com/raft/raft/compare/internal/child"
+	"github.com/raft/raft/compare/internal/durable"
 	"github.com/raft/raft/compare/internal/measure"
+	"github.com/raft/raft/compare/internal/stack"
 )
 
 // runBeside does the work of measure.Run for -beside. It finishes one case after the other. After a failure, it returns
@@ -34,21 +37,29 @@ func (o options) runBeside(cases []measure.Case, progress io.Writer) (all []meas
 
 // alternate starts a child of each build, and lets them take turns in a case.
 func (o options) alternate(c measure.Case, turns int, progress io.Writer) (_ []measure.Result, finished int, _ error) {
-	parent, err := filepath.Abs(o.dir)
-	if err != nil {
+	parent, err1 := filepath.Abs(o.dir)
+	here, err2 := os.Getwd()
+	there, err3 := filepath.Abs(filepath.Dir(o.beside))
+	if err := errors.Join(err1, err2, err3); err != nil {
 		return nil, 0, err
+	}
+	if _, err := os.Stat(o.beside); err != nil {
+		return nil, 0, fmt.Errorf("-beside: %w, seen from %s", err, here)
+	}
+	if durable.BuildsTutorial(c) && stack.InSameClone(here, there) {
+		return nil, 0, fmt.Errorf("-beside %s: both sides of %s would build the tutorial from this clone; build that program in another one", o.beside, c.Name)
 	}
 	dir, err := os.MkdirTemp(parent, "compare-")
 	if err != nil {
 		return nil, 0, err
 	}
 	defer os.RemoveAll(dir)
-	present, err := child.Start(".")
+	present, err := child.Start(dir)
 	if err != nil {
 		return nil, 0, err
 	}
 	defer present.Stop()
-	other, err := child.StartProgram(o.beside, filepath.Dir(o.beside)) // there it finds its own tutorial
+	other, err := child.StartProgram(o.beside, dir) // older versions ignore Job.Dir, and write here
 	if err != nil {
 		return nil, 0, fmt.Errorf("-beside: %w", err)
 	}
@@ -56,8 +67,8 @@ func (o options) alternate(c measure.Case, turns int, progress io.Writer) (_ []m
 
 	job := Job{Title: c.Title(), Scale: measure.Scale(o.scale), Dir: dir}
 	c.Sides = []measure.Side{
-		{Library: "this build", Run: job.in(present)},
-		{Library: filepath.Base(o.beside), Run: job.in(other), OtherBuild: true},
+		{Library: "this build", Run: job.in(present, here)},
+		{Library: filepath.Base(o.beside), Run: job.in(other, there), OtherBuild: true},
 	}
 	return measure.Run([]measure.Case{c}, turns, progress)
 }
@@ -67,10 +78,12 @@ type Job struct {
 	Title string
 	Scale measure.Scale
 	Dir   string // for the members' files
+	Clone string // a directory in the clone whose tutorial is measured
 }
 
 // in returns a function that takes the next turn in a child.
-func (j Job) in(build *child.Process) func() (measure.Sample, error) {
+func (j Job) in(build *child.Process, clone string) func() (measure.Sample, error) {
+	j.Clone = clone
 	return func() (measure.Sample, error) {
 		return child.Call[measure.Sample](context.Background(), build, "Build.Turn", j)
 	}
@@ -96,6 +109,9 @@ type Build struct {
 // Turn takes the next turn. That is a whole run, unless the case has shorter turns.
 func (b *Build) Turn(j Job, s *measure.Sample) (err error) {
 	if b.next == nil {
+		if err := os.Chdir(j.Clone); err != nil {
+			return err
+		}
 		side, err := j.side()
 		if err != nil {
 			return err

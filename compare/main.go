@@ -8,9 +8,11 @@
 //
 //	go -C compare run . -manual ../docs/figures.md -rounds 3
 //
-// With -beside, it measures this library against another version of it. Copy this directory into a clone of that
-// version, and build it there. Leave the program in that directory. The two builds take turns, which last a fraction of a second in most cases with one group:
+// With -beside, it measures this library against another version of it. Build the directory compare of a second
+// clone with that version, and leave the program there. Each build runs its own version of a case, so look at what has
+// changed in this directory. They take turns, which last a fraction of a second in most cases with one group:
 //
+//	go -C ../old/compare build
 //	go -C compare run . -beside ../../old/compare/compare -run service-1x1:
 //
 // If it is interrupted, it prints the finished rounds, and leaves the manual as it is.

@@ -115,6 +115,7 @@ func TestInvalidFlags(t *testing.T) {
 		"-manual page.md -run stack":   "one run",
 		"-beside old -alone":           "only two builds",
 		"-beside /no/such":             "-beside: ",
+		"-beside main.go -run stack":   "from this clone",
 		"-run (":                       "-run: ",
 		"-only core -run idle":         "it matches no case",
 		"-cpuprofile /no/such/file":    "/no/such/file",

@@ -91,6 +91,11 @@ var programs = map[string]func() (path string, _ error){
 	coreOnGRPC: stack.TutorialOnGRPC,
 }
 
+// BuildsTutorial reports whether this library's side of a case is compiled when it runs.
+func BuildsTutorial(c measure.Case) bool {
+	return programs[c.Sides[0].Library] != nil
+}
+
 // Member is the service of a child that runs members. Most methods take the id of a member.
 type Member struct {
 	// Tutorial starts the member, if this process is one of programs.
