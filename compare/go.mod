@@ -22,7 +22,6 @@ require (
 	go.uber.org/zap v1.28.0 // silences etcd's log
 	golang.org/x/sync v0.25.0 // groups of goroutines and semaphores
 	golang.org/x/sys v0.51.0 // exact timers for network delays
-	google.golang.org/grpc v1.86.0 // the server of raftgrpc
 	google.golang.org/protobuf v1.36.12 // encodes messages
 )
 
@@ -133,6 +132,7 @@ require (
 	golang.org/x/time v0.15.0 // indirect
 	google.golang.org/genproto/googleapis/api v0.0.0-20260921155816-b14227669459 // indirect
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20261214173527-5f09e1c32006 // indirect
+	google.golang.org/grpc v1.86.0 // indirect
 	gopkg.in/natefinch/lumberjack.v2 v2.2.1 // indirect
 	k8s.io/utils v0.0.0-20260108192941-914a6e750570 // indirect
 	sigs.k8s.io/yaml v1.6.0 // indirect
