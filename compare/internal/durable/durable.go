@@ -121,11 +121,11 @@ func OneGroup(dir string) func(measure.Scale) []measure.Case {
 	return func(scale measure.Scale) []measure.Case {
 		return slices.Concat(
 			cases(dir, scale, "Service: structs of 256 B, TLS, 3 members with a process each, synced",
-				writes("service", "structs over TLS", service, 1),
-				writes("service", "structs over TLS", service, 64),
-				writes("service", "structs over TLS", service, 512).
+				writes("service", "structs over TLS", service, 1).rounds(6),
+				writes("service", "structs over TLS", service, 64).rounds(6),
+				writes("service", "structs over TLS", service, 512).rounds(6).
 					and(allocations, allocations),
-				describe("service-2ms", "structs over TLS: writes of 48 clients on all members, with round trips of 2 ms", measure.Throughput, all, balanced).inTurns().
+				describe("service-2ms", "structs over TLS: writes of 48 clients on all members, with round trips of 2 ms", measure.Throughput, all, balanced).inTurns().rounds(6).
 					and(mostlyReads, "calls, if 90 % are reads").
 					and(mostlyReads+withBarrier, "the same, if hashicorp/raft reads with `Barrier`").
 					and(mostlyReads+onLeader, "90 % reads, with all clients on the leader").
@@ -151,7 +151,7 @@ func OneGroup(dir string) func(measure.Scale) []measure.Case {
 			),
 			cases(dir, scale, "Scenarios: one group, 3 members with a process each, synced",
 				describe("ordered-0s", "writes of one goroutine, in order", measure.Throughput, all, ordered).inTurns(),
-				describe("size-1024k", "commands of 1 MiB", bandwidth, withLimit, large(1<<20, 16)).inTurns().andLimitAndMemory(),
+				describe("size-1024k", "commands of 1 MiB", bandwidth, withLimit, large(1<<20, 16)).inTurns().rounds(6).andLimitAndMemory(),
 				describe("persistent-2ms", "writes of 64 clients to a database whose commits take 2 ms", measure.Throughput, all, onDisk(2*ms)).inTurns(),
 				describe("latency-40ms", "a read on a follower, with round trips of 40 ms", followerRead, all, latency(far)).
 					and(leaderWrite, "a write on the leader").

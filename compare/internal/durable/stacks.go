@@ -34,9 +34,9 @@ func StackSettings() string {
 func Stacks(dir string) func(measure.Scale) []measure.Case {
 	return func(scale measure.Scale) []measure.Case {
 		return cases(dir, scale, "Stacks: the core on disks and sockets, 3 members with a process each, synced",
-			stackWrites(1).rounds(9),
-			stackWrites(64),
-			stackWrites(512),
+			stackWrites(1).rounds(6),
+			stackWrites(64).rounds(6),
+			stackWrites(512).rounds(6),
 			grpcWrites("grpc", "the core on `raftgrpc`", Config{}, 64),
 			grpcWrites("grpc", "the core on `raftgrpc`", Config{}, 512),
 			grpcWrites("grpctls", "the core on `raftgrpc` with TLS", Config{TLS: true}, 64),

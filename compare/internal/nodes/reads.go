@@ -28,10 +28,11 @@ func (r readers) asCase(scale measure.Scale) measure.Case {
 	name := fmt.Sprintf("reads-%s-%d", r.role, r.clients)
 	about := fmt.Sprintf("linearizable reads of %s on a %s", measure.Count(r.clients, "client", "clients"), r.role)
 	c := measure.Case{
-		Group:     "Reads: three Nodes in memory",
-		Name:      name + ": " + about,
-		Sides:     sides(r.run, scale, ours, etcdSame),
-		Headlines: []measure.Headline{{Figure: measure.Throughput, Text: fmt.Sprintf("%s (`%s`)", about, name)}},
+		ManualRounds: 6,
+		Group:        "Reads: three Nodes in memory",
+		Name:         name + ": " + about,
+		Sides:        sides(r.run, scale, ours, etcdSame),
+		Headlines:    []measure.Headline{{Figure: measure.Throughput, Text: fmt.Sprintf("%s (`%s`)", about, name)}},
 	}
 	if r.clients > 1 {
 		c.Sides = append(c.Sides, sides(r.run, scale, etcdBatched)...)
