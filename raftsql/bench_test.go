@@ -103,6 +103,27 @@ func BenchmarkInsertOnThreeMembers(b *testing.B) {
 	}
 }
 
+// One transaction creates tables that refer to each other, and another one drops them.
+func BenchmarkDropTables(b *testing.B) {
+	for _, tables := range []int{50, 500} {
+		b.Run(fmt.Sprint(tables), func(b *testing.B) {
+			var create, drop string
+			for i := range tables {
+				create += fmt.Sprintf("CREATE TABLE t%d_ (id INTEGER PRIMARY KEY, name TEXT, parent REFERENCES t%d_);", i, i/2)
+				drop += fmt.Sprintf("DROP TABLE t%d_;", i)
+			}
+			pool := openThree(b, raftsql.New(jobs), 0)[0].SQL()
+			b.ReportAllocs()
+			for b.Loop() {
+				for _, script := range []string{create, drop} {
+					_, err := pool.Exec("BEGIN;" + script + "COMMIT")
+					require.NoError(b, err)
+				}
+			}
+		})
+	}
+}
+
 // openThree returns the leader first.
 func openThree(b *testing.B, app *raftsql.App, roundTrip time.Duration) (dbs []*raftsql.DB) {
 	peers := ports.ReserveMany(b, 3)

@@ -76,6 +76,8 @@ func TestDropCommitsNoNewOrphans(t *testing.T) {
 	const pairs = `CREATE TABLE pairs (a TEXT COLLATE NOCASE, b INTEGER, PRIMARY KEY (b, a)) WITHOUT ROWID;
 		CREATE TABLE uses (x, y, FOREIGN KEY (y, x) REFERENCES pairs ON DELETE CASCADE, PRIMARY KEY (x, y)) WITHOUT ROWID;
 		INSERT INTO pairs VALUES ('a', 1); INSERT INTO uses VALUES ('A', '1');`
+	const quoted = "CREATE TABLE [Ä'b\"c`d] (id INTEGER PRIMARY KEY); INSERT INTO [Ä'b\"c`d] VALUES (1);" +
+		"CREATE TABLE child (a REFERENCES 'Ä''B\"C`D' ON DELETE CASCADE); INSERT INTO child VALUES (1);"
 	const newPairs = "DROP TABLE pairs; CREATE TABLE pairs (a TEXT %s, b INTEGER, PRIMARY KEY (b, a)); INSERT INTO pairs VALUES ('a', 1)"
 	for name, test := range map[string]struct {
 		before, transaction string
@@ -99,7 +101,8 @@ func TestDropCommitsNoNewOrphans(t *testing.T) {
 		"that refers only to itself": {"CREATE TABLE tree (id PRIMARY KEY, up REFERENCES tree); INSERT INTO tree VALUES (1, 1)", "DROP TABLE tree", true},
 		"with a case-sensitive LIKE": {"PRAGMA case_sensitive_like = ON; DROP TABLE orders; " +
 			"CREATE TABLE carts (user references users on delete cascade); INSERT INTO carts VALUES (1)", "DROP TABLE users", false},
-		"without foreign keys": {keysOff, "DROP TABLE users", true},
+		"with quotes in its name": {quoted, "DROP TABLE [Ä'b\"c`d]", false},
+		"without foreign keys":    {keysOff, "DROP TABLE users", true},
 	} {
 		runTwin(t, name, func(p twin) {
 			run(p.T, p.pool, fmt.Sprintf(customers, "ON DELETE CASCADE")+test.before)
