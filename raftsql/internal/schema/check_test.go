@@ -10,7 +10,7 @@ import (
 )
 
 // edited returns a transaction on a small database that a script has changed.
-func edited(t *testing.T, script string) *sql.Tx {
+func edited(t testing.TB, script string) *sql.Tx {
 	db, err := driver.Open(":memory:")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = db.Close() })

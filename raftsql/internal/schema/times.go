@@ -19,7 +19,7 @@ import (
 // may also format the times itself. So that counts only if all its texts are times, and the program has chosen no format.
 
 // OtherTimes describes a column whose times would compare wrongly with those in a format, or returns "". The format is
-// empty if the program has not chosen. It reads each table at most once, and quotes no value.
+// empty if the program has not chosen. It reads each table about once, and quotes no value.
 func OtherTimes(tx *sql.Tx, format sqlite3.TimeFormat) (string, error) {
 	tables, err := column(tx, `SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'table'
 		AND name NOT GLOB 'sqlite_*' AND name NOT GLOB 'raftsql_*' ORDER BY name`)
@@ -110,7 +110,28 @@ func newWriting(format sqlite3.TimeFormat) writing {
 	return w
 }
 
+// firstRows is the number of rows that scan reads twice. It changes no result.
+const firstRows = 100
+
+// scan notes all values of a table that may be times. The first rows show that most text columns hold prose, so
+// their other rows need not be read.
 func (w writing) scan(tx *sql.Tx, table string, columns []*timeColumn) error {
+	if err := w.scanRows(tx, table, columns, fmt.Sprint("LIMIT ", firstRows)); err != nil {
+		return err
+	}
+	columns = slices.DeleteFunc(slices.Clone(columns), func(c *timeColumn) bool { return c.isProse })
+	var types []string
+	for _, c := range columns {
+		if c.isDeclared {
+			return w.scanRows(tx, table, columns, "")
+		}
+		types = append(types, "typeof("+sqlite3.QuoteIdentifier(c.name)+")")
+	}
+	return w.scanRows(tx, table, columns, "WHERE 'text' IN ("+strings.Join(types, ", ")+")")
+}
+
+// scanRows notes the values in the rows that a clause selects.
+func (w writing) scanRows(tx *sql.Tx, table string, columns []*timeColumn, clause string) error {
 	if len(columns) == 0 {
 		return nil
 	}
@@ -118,7 +139,7 @@ func (w writing) scan(tx *sql.Tx, table string, columns []*timeColumn) error {
 	for _, c := range columns {
 		expressions = append(expressions, c.expression())
 	}
-	query := fmt.Sprintf("SELECT %s FROM %s", strings.Join(expressions, ", "), sqlite3.QuoteIdentifier(table))
+	query := fmt.Sprintf("SELECT %s FROM %s %s", strings.Join(expressions, ", "), sqlite3.QuoteIdentifier(table), clause)
 	return eachRow(tx, query, func(row []any) error {
 		for i, c := range columns {
 			w.note(c, row[i])

@@ -62,3 +62,29 @@ func TestOtherTimes(t *testing.T) {
 		assert.NotContains(t, got, "2027", tt)
 	}
 }
+
+func TestProseInOneColumnHidesNoTimesInAnother(t *testing.T) {
+	for _, declared := range []string{"TEXT", "DATETIME"} {
+		got, err := OtherTimes(edited(t, `CREATE TABLE notes (body, n, at `+declared+`);
+			INSERT INTO notes SELECT 'a note', value, NULL FROM generate_series(1, 1500);
+			INSERT INTO notes VALUES (NULL, 0, '2027-01-05T12:00:00Z')`), "")
+		require.NoError(t, err)
+		assert.Regexp(t, `"at".*TimeNcruces`, got)
+	}
+}
+
+func BenchmarkOtherTimes(b *testing.B) {
+	for _, at := range []string{"DATETIME", "INTEGER"} {
+		b.Run(at, func(b *testing.B) {
+			tx := edited(b, `CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT, mail TEXT, note TEXT, visits INTEGER, at `+at+`);
+				INSERT INTO users SELECT value, 'user ' || value, value || '@example.com', hex(randomblob(40)), 7,
+					iif('`+at+`' = 'INTEGER', value, datetime(value, 'unixepoch')) FROM generate_series(1, 100000)`)
+			b.ReportAllocs()
+			for b.Loop() {
+				got, err := OtherTimes(tx, "")
+				require.NoError(b, err)
+				require.Empty(b, got)
+			}
+		})
+	}
+}
