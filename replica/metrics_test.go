@@ -214,3 +214,14 @@ func TestMetricsOfTwoClustersOnOnePage(t *testing.T) {
 	})
 	assert.Contains(t, page, `replica_term{member="1"}`)
 }
+
+func BenchmarkWritePrometheus(b *testing.B) {
+	groups := make([]replica.Metrics, 4096)
+	for i := range groups {
+		groups[i] = replica.Metrics{Group: uint64(i + 1), Commands: 12345, Status: replica.Status{ID: 1, Term: 2, Committed: 12345}}
+	}
+	b.ReportAllocs()
+	for b.Loop() {
+		require.NoError(b, replica.WritePrometheus(io.Discard, groups...))
+	}
+}

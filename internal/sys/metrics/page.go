@@ -2,9 +2,11 @@
 package metrics
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
 )
 
 // Family describes the series of one name.
@@ -75,36 +77,55 @@ func (p *Page) Write(w io.Writer) error {
 		}
 		samples[s.Family] = append(samples[s.Family], s)
 	}
-	var text []byte
+	var text bytes.Buffer
 	for _, f := range families {
-		text = fmt.Appendf(text, "# HELP %s %s\n# TYPE %[1]s %[3]s\n", f.Name, f.Help, f.Type)
+		fmt.Fprintf(&text, "# HELP %s %s\n# TYPE %[1]s %[3]s\n", f.Name, f.Help, f.Type)
 		for _, s := range samples[f] {
-			text = s.appendText(text)
+			text.Write(s.appendText(text.AvailableBuffer()))
 		}
 	}
-	_, err := w.Write(text)
+	_, err := w.Write(text.Bytes())
 	return err
 }
 
+// boundLabels has the label le for each of the Bounds.
+var boundLabels = func() (labels [len(Bounds)]string) {
+	for i, bound := range Bounds {
+		labels[i] = fmt.Sprintf(`,le="%v"`, bound.Seconds())
+	}
+	return labels
+}()
+
 func (s *Sample) appendText(text []byte) []byte {
-	labels := s.source
-	for i, name := range s.Family.Labels {
-		labels += fmt.Sprintf(",%s=%q", name, s.Labels[i])
-	}
-	line := func(suffix, labels string, value any) {
-		text = fmt.Appendf(text, "%s%s{%s} %v\n", s.Family.Name, suffix, labels, value)
-	}
 	h, isHistogram := s.Value.(Histogram)
 	if !isHistogram {
-		line("", labels, s.Value)
-		return text
+		return fmt.Appendln(s.appendSeries(text, "", ""), s.Value)
 	}
-	for i, bound := range Bounds {
-		line("_bucket", fmt.Sprintf(`%s,le="%v"`, labels, bound.Seconds()), h.AtMost[i])
+	count := func(suffix, label string, n uint64) {
+		text = append(strconv.AppendUint(s.appendSeries(text, suffix, label), n, 10), '\n')
 	}
-	line("_bucket", labels+`,le="+Inf"`, h.Count)
-	line("_sum", labels, h.Sum.Seconds())
-	line("_count", labels, h.Count)
+	for i, label := range boundLabels {
+		count("_bucket", label, h.AtMost[i])
+	}
+	count("_bucket", `,le="+Inf"`, h.Count)
+	text = fmt.Appendln(s.appendSeries(text, "_sum", ""), h.Sum.Seconds())
+	count("_count", "", h.Count)
+	return text
+}
+
+// appendSeries appends a line up to its value.
+func (s *Sample) appendSeries(text []byte, suffix, lastLabel string) []byte {
+	text = appendAll(text, s.Family.Name, suffix, "{", s.source)
+	for i, name := range s.Family.Labels {
+		text = strconv.AppendQuote(appendAll(text, ",", name, "="), s.Labels[i])
+	}
+	return appendAll(text, lastLabel, "} ")
+}
+
+func appendAll(text []byte, parts ...string) []byte {
+	for _, part := range parts {
+		text = append(text, part...)
+	}
 	return text
 }
 
