@@ -74,6 +74,28 @@ func TestLogIsReadOnceByOpenAndOnceByAllGroups(t *testing.T) {
 	}
 }
 
+// A host with thousands of groups replays each in small pieces.
+func TestSmallPiecesOfALargeBatchReadLittle(t *testing.T) {
+	const count, size, piece = 2000, 100, 32 << 10
+	disk, log := newLog(t)
+	var entries []*raftpb.Entry
+	for index := 1; index <= count; index++ {
+		entries = append(entries, entry(index, size)...)
+	}
+	require.NoError(t, save(log, 1, entries))
+	require.NoError(t, log.Close())
+
+	counted := &countedReads{FS: disk}
+	g := openLog(t, counted).Group(1)
+	counted.bytes = 0
+	for next := uint64(1); next <= count; {
+		got, err := g.Entries(next, count+1, piece)
+		require.NoError(t, err)
+		next += uint64(len(got))
+	}
+	require.Less(t, counted.bytes, 2*count*size)
+}
+
 // BenchmarkReplay opens a log of 64 MiB, and reads all its entries.
 func BenchmarkReplay(b *testing.B) {
 	for _, groups := range []uint64{1, 16, 256, 4096} {

@@ -11,6 +11,9 @@ import (
 // Such an entry ends its record (see inOneRecord), so in Batch.buf its data are missing just before
 // the record's checksum.
 
+// largeEntry is the size of the data from which an entry is shared.
+const largeEntry = 256 << 10
+
 // ShareEntries is only for package replica, and not part of the API. It lets batches refer to large entries
 // instead of copying them, and must precede the first Save. A change of an entry's data before its write has ended
 // then makes the log corrupt.
@@ -22,7 +25,7 @@ func (g *Group) sharedData(r *record) []byte {
 		return nil
 	}
 	last := r.entries[len(r.entries)-1]
-	if len(last.Data) < largeRecord || !g.files.shareEntries || entryHead(last)&encodedWhole == encodedWhole {
+	if len(last.Data) < largeEntry || !g.files.shareEntries || entryHead(last)&encodedWhole == encodedWhole {
 		return nil
 	}
 	return last.Data

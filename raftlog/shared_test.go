@@ -12,7 +12,7 @@ import (
 )
 
 func TestSharingBatchHasTheSameBytes(t *testing.T) {
-	random := make([]byte, largeRecord+1)
+	random := make([]byte, largeEntry+1)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(random)
 	var copying, sharing Batch
 	shared := 0
@@ -25,7 +25,7 @@ func TestSharingBatchHasTheSameBytes(t *testing.T) {
 			for range 4 {
 				var entries []*raftpb.Entry
 				for i := range rng.Uint64N(4) {
-					size := []int{0, 10, largeRecord - 1, largeRecord, largeRecord + 1}[rng.IntN(5)]
+					size := []int{0, 10, largeEntry - 1, largeEntry, largeEntry + 1}[rng.IntN(5)]
 					entries = append(entries, &raftpb.Entry{Index: i + 1, Term: 1, Type: raftpb.EntryType(rng.IntN(4)), Data: random[:size]})
 				}
 				require.NoError(t, b.Save(groups[rng.IntN(2)], nil, entries, &raftpb.HardState{Term: 1}))
