@@ -42,7 +42,7 @@ type Metrics struct {
 	// synced log writes. On a Host they cover all groups, as LogSize does.
 	CommandTime, ReadTime, SyncTime Histogram
 	// CertificateEnd is when the certificate in Config.TLS expires, or when its CA expires if that is earlier. It
-	// is zero if that is not known.
+	// is zero if that is not known. For a group of a Host, it may be a minute old.
 	CertificateEnd time.Time `json:",omitzero"`
 	// ChecksumErrors counts the connections that were closed because data from another member was corrupted in
 	// transit. On a Host, it covers all groups.
@@ -92,7 +92,11 @@ func (m *Member[M, C, R]) counted(kind engine.CallKind, began time.Duration, err
 
 // Metrics returns the current metrics. After the member has stopped, Metrics.Status holds only the ID.
 func (m *Member[M, C, R]) Metrics() Metrics {
-	certificateEnd := m.host.CertificateEnd() // first, so that the warnings of the status are current
+	check := m.host.CertificateEnd
+	if m.member.Group() != 0 { // thousands of groups would each read and verify the same certificate
+		check = m.host.LastCertificateEnd
+	}
+	certificateEnd := check() // first, so that the warnings of the status are current
 	status, counts := m.member.Status()
 	log := m.host.Log().Stats()
 	return Metrics{

@@ -65,6 +65,14 @@ func (h *Host) CertificateEnd() time.Time {
 	return v.chain.FirstToEnd().NotAfter
 }
 
+// LastCertificateEnd is like CertificateEnd, but returns the result of the last check, which is at most certificatePause old.
+func (h *Host) LastCertificateEnd() time.Time {
+	if v := h.certificate.Load(); v != nil {
+		return v.chain.FirstToEnd().NotAfter
+	}
+	return h.CertificateEnd()
+}
+
 // ownCertificate returns the host's certificate with its authorities, or nil.
 func ownCertificate(c *tls.Config) *validity {
 	own := transport.OwnCertificate(c)
