@@ -14,8 +14,13 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// messages allocates messages in blocks, which saves allocations.
-type messages []raftpb.Message
+// messages allocates messages in blocks, which saves allocations. The blocks begin small, for readers of few frames.
+type messages struct {
+	free      []raftpb.Message
+	blockSize int
+}
+
+const maxMessageBlock = 16
 
 // A message of at least largeMessage bytes is allocated alone, not in a block. In a block, its
 // entries would stay in memory as long as any other message of the block is in use.
@@ -25,11 +30,12 @@ func (ms *messages) next(size int) *raftpb.Message {
 	if size >= largeMessage {
 		return &raftpb.Message{}
 	}
-	if len(*ms) == 0 {
-		*ms = make(messages, 16)
+	if len(ms.free) == 0 {
+		ms.blockSize = min(ms.blockSize+1, maxMessageBlock)
+		ms.free = make([]raftpb.Message, ms.blockSize)
 	}
-	m := &(*ms)[0]
-	*ms = (*ms)[1:]
+	m := &ms.free[0]
+	ms.free = ms.free[1:]
 	return m
 }
 
