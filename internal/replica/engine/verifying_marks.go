@@ -2,7 +2,6 @@ package engine
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/raft/raft/internal/replica/comparison"
 	"github.com/raft/raft/raftpb"
@@ -120,7 +119,12 @@ func (v *verifying) hasMark(n *node, mark comparison.Mark) bool {
 	if v.work == nil {
 		return false
 	}
-	return slices.ContainsFunc(v.view(n).Members, func(m comparison.Member) bool { return v.finding(m.ID).Mark == mark })
+	for id := range n.members.Addresses {
+		if v.finding(id).Mark == mark {
+			return true
+		}
+	}
+	return false
 }
 
 // ShowFinding sets the fields that follow from a comparison.
