@@ -117,7 +117,7 @@ func (e *encoder) clock(r *raft) {
 	e.Count(c.timeout)
 	e.until(c.noVoteUntil, c.now)
 	e.Flag(r.timeoutDeferred())
-	e.Count(r.slowVotes)
+	e.Count(int(r.slowVotes))
 }
 
 func (e *encoder) log(l *raftLog) {
