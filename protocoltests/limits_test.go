@@ -243,6 +243,46 @@ func TestLimitsUncommittedSizeByDefault(t *testing.T) {
 	require.NoError(t, l.Propose(payload))
 }
 
+// A leader that read a long tail from a slow disk would be deposed meanwhile, and so would each successor.
+// The member checks its count against the entries after each step: see CheckInvariants.
+func TestLimitsLeaderCountsALongTailWithoutReading(t *testing.T) {
+	receive := func(l *testMember, term, after uint64, size int) {
+		ents := entries(after+1, terms(term, 10, term+1)...)
+		for i, e := range ents {
+			e.Data = make([]byte, size+i)
+		}
+		l.receive(&raftpb.Message{Type: raftpb.MsgApp, From: 2, Term: term, Index: after, LogTerm: min(after, 1), Entries: ents, Commit: 1})
+	}
+	for name, meanwhile := range map[string]func(*testMember){
+		"it was received":             func(*testMember) {},
+		"it has grown":                func(l *testMember) { receive(l, 1, 10, 1<<20) },
+		"large entries replaced some": func(l *testMember) { receive(l, 2, 4, 1<<20) },
+		"small entries replaced some": func(l *testMember) { receive(l, 2, 4, 5) },
+		"the member has restarted":    func(l *testMember) { l.conf.Applied = 1; l.restart() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := startMember(t, stored{})
+			receive(l, 1, 0, 1<<20)
+			meanwhile(l)
+			l.become(raft.StateCandidate)
+			withoutReading := func(m *raftpb.Message) {
+				before := l.Status()
+				m.From, m.To, m.Term = 2, 1, before.Term
+				require.NoError(t, l.Step(m))
+				require.Equal(t, before.Counters.StorageReads, l.Status().Counters.StorageReads)
+				l.handle()
+			}
+			withoutReading(&raftpb.Message{Type: raftpb.MsgVoteResp})
+			require.NoError(t, l.Propose(make([]byte, 9<<20)))
+			l.handle()
+			last := l.Status().LastIndex
+			withoutReading(&raftpb.Message{Type: raftpb.MsgAppResp, Index: last - 1})
+			withoutReading(&raftpb.Message{Type: raftpb.MsgAppResp, Index: last})
+			require.Equal(t, last, l.Status().Commit)
+		})
+	}
+}
+
 // Entries need memory besides their data, so a limit in bytes must also limit their number.
 func TestLimitsSmallProposals(t *testing.T) {
 	for _, tt := range []struct {

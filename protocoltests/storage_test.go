@@ -111,6 +111,17 @@ func TestStorageErrorInAnyReadStopsMember(t *testing.T) {
 	}
 	campaign := func(l *testMember) { _ = l.Campaign() }
 	become := func(role raft.StateType) func(*testMember) { return func(l *testMember) { l.become(role) } }
+	// Only a member that starts without voters has not noted the sizes of its uncommitted entries.
+	joiner := stored{log: log, voters: []uint64{}}
+	joinAndBecome := func(role raft.StateType) func(*testMember) {
+		return func(l *testMember) {
+			for id := range uint64(3) {
+				_, err := l.ApplyConfChange(changeOf(single(addVoter, id+1)))
+				require.NoError(l.t, err)
+			}
+			l.become(role)
+		}
+	}
 	rejection := func(index, hint uint64) *raftpb.Message {
 		return &raftpb.Message{Type: raftpb.MsgAppResp, Index: index, Reject: true, RejectHint: hint, LogTerm: hint}
 	}
@@ -127,8 +138,8 @@ func TestStorageErrorInAnyReadStopsMember(t *testing.T) {
 		"a vote request with a commit index": {stored{log: log}, nil,
 			receive(&raftpb.Message{Type: raftpb.MsgVote, Index: 5, LogTerm: 5, Commit: 2, RejectHint: 2})},
 		"a campaign before entries are applied": {stored{log: log, commit: 3}, nil, campaign},
-		"the deciding vote":                     {stored{log: log}, become(raft.StateCandidate), receive(&raftpb.Message{Type: raftpb.MsgVoteResp})},
-		"the first commit":                      {stored{log: log}, become(raft.StateLeader), receive(&raftpb.Message{Type: raftpb.MsgAppResp, Index: 6})},
+		"the deciding vote":                     {joiner, joinAndBecome(raft.StateCandidate), receive(&raftpb.Message{Type: raftpb.MsgVoteResp})},
+		"the first commit":                      {joiner, joinAndBecome(raft.StateLeader), receive(&raftpb.Message{Type: raftpb.MsgAppResp, Index: 6})},
 		"repeated rejections":                   {stored{log: log}, become(raft.StateLeader), receive(rejection(5, 3), rejection(3, 1))},
 	} {
 		t.Run(name, func(t *testing.T) {
