@@ -252,16 +252,17 @@ func (a *enrolment) enter(w *answer) verdict {
 			noted++
 		}
 	}
+	listed := cmp.Or(w.Members[a.self], w.Founders[a.self])
 	if 2*noted > len(voters) {
 		v.admitted = &w.Lineage
 	} else if why := a.noMajority(w); why != "" {
 		v.why = "a cluster has begun to add this member, but " + why
-	} else if r := a.roster; r != nil && w.Members[a.self] != "" && w.Members[a.self] != r.own {
+	} else if r := a.roster; r != nil && listed != r.own {
 		v.why = fmt.Sprintf("a cluster has begun to add this member at %s, but its Address is %s. If that lasts, run %s",
-			w.Members[a.self], r.own, moveCommand(a.self, r.own))
+			listed, r.own, moveCommand(a.self, r.own))
 	} else {
 		v.why = cmp.Or(a.unanswered(voters), fmt.Sprintf("the cluster's members have not connected to "+
-			"this member at %s yet", w.Members[a.self]))
+			"this member at %s yet", listed))
 	}
 	return v
 }
