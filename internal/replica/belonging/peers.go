@@ -47,7 +47,7 @@ func (s *State) membersChanged() {
 // noteMoves renews logged and left.
 func (p *peers) noteMoves(addresses map[uint64]string, doubled bool) {
 	for _, id := range ids(p.logged) {
-		if from, to := p.logged[id], addresses[id]; to != "" && to != from && !slices.Contains(p.left, from) {
+		if from, to := p.logged[id], addresses[id]; to != "" && to != from {
 			p.left = append(p.left, from)
 		}
 	}

@@ -24,11 +24,11 @@ func (s *State) needsRegistration(id uint64) bool {
 // followsOldLeader reports whether the leader is known to run 0.14.
 func (s *State) followsOldLeader() bool { return s.world.RunsLastRelease(s.world.Leader().ID) }
 
-// register handles the welcome of a member without a log, which knows that this cluster has added it. If the leader
+// register handles the welcome of an unregistered candidate, which knows that this cluster has added it. If the leader
 // cannot propose now, it does so after a later welcome.
 func (s *State) register(f *wire.Frame) {
 	switch id := f.From; {
-	case s.needsRegistration(id) && s.leadsWithAllMembers() && !s.world.Progress().Changing:
+	case s.leadsWithAllMembers() && !s.world.Progress().Changing:
 		// The voters stay the same, so the checks of the addition are not repeated.
 		dir := cmp.Or(s.world.Members().Dirs[id], f.Remote.DirID)
 		details := membership.ChangeDetails{Dirs: map[uint64]string{id: dir}, Force: true}

@@ -44,7 +44,7 @@ func (s *State) LastMet(id uint64) (tick uint64, recent bool) {
 // markMet marks a host that has just said that it was recovered. A member that replays the log from before its own
 // cluster's recovery knows members that are no longer its concern.
 func (s *State) markMet(host uint64) {
-	if _, marked := s.splitBy()[host]; marked || s.world.Members().Addresses[host] == "" {
+	if s.world.Members().Addresses[host] == "" {
 		return
 	}
 	applied := s.world.Progress().Applied
@@ -84,7 +84,7 @@ func (s *State) tellMarks(to uint64) {
 // reviewMarks ends the marks of removed members, and stores what could not be stored before.
 func (s *State) reviewMarks() {
 	r := s.recovery
-	if r == nil || len(r.splitBy) == 0 && !r.unstored {
+	if r == nil {
 		return
 	}
 	before := len(r.splitBy)
