@@ -126,5 +126,9 @@ func (s *script) ask(name string, args []string) string {
 	for _, arg := range args {
 		in = append(in, reflect.ValueOf(s.number(arg)))
 	}
-	return fmt.Sprint(method.Call(in)[0])
+	var results []string
+	for _, result := range method.Call(in) {
+		results = append(results, fmt.Sprint(result))
+	}
+	return strings.Join(results, " ")
 }

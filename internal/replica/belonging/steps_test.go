@@ -76,9 +76,13 @@ var startSteps = steps{
 }
 
 func (s *script) startWithRecord(args []string) {
+	s.setRecord(args)
+	s.handle(Started{How: s.how})
+}
+
+func (s *script) setRecord(args []string) {
 	s.record = &Record{Lineage: s.lineage(args[0])}
 	s.fill(args[1:], s.record, &s.how)
-	s.handle(Started{How: s.how})
 }
 
 func (s *script) setVoters(args []string) {
@@ -99,6 +103,8 @@ var worldSteps = steps{
 	// known 4, unknown 4: the directory id of that host is stored, or is not.
 	"known":   func(s *script, args []string) { maps.Copy(s.dirs, dirsOf(s.number(args[0]))) },
 	"unknown": func(s *script, args []string) { delete(s.dirs, s.number(args[0])) },
+	// recorded 1,2,3 SplitBy=2: this Record is durable.
+	"recorded": (*script).setRecord,
 	// unrecorded: the Record is not durable yet.
 	"unrecorded": func(s *script, _ []string) { s.record = nil },
 	"leader": func(s *script, args []string) {
