@@ -2,6 +2,7 @@ package belonging
 
 import (
 	"log/slog"
+	"maps"
 
 	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/raftpb"
@@ -71,6 +72,7 @@ func (s *State) adopt(l membership.Lineage) {
 	s.cluster = l.Cluster
 	s.key = l.Key
 	r.Lineage = l
+	r.SplitBy = maps.Clone(s.splitBy()) // the durable record may lack the latest mark
 	s.do(Store{Record: r})
 	s.log(slog.LevelInfo, "the cluster was assigned an id", "cluster", s.cluster.String())
 }
