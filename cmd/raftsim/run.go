@@ -196,20 +196,24 @@ func (f *runFlags) show(ctx context.Context, broken *failure, std streams) error
 	return err
 }
 
-func (b *batch) progressLine(ended progressCount, passed time.Duration) string {
+func (f *runFlags) progressLine(ended progressCount, passed time.Duration) string {
 	total, left := "", time.Duration(0)
-	switch n := b.seeds.count(); {
-	case b.limit > 0:
-		left = b.limit - passed
+	switch n := f.seeds.count(); {
+	case f.limit > 0:
+		left = f.limit - passed
 	case n > 0 && ended.seeds > 0:
 		left = time.Duration(float64(passed) / float64(ended.seeds) * float64(n-ended.seeds))
 	}
-	if n := b.seeds.count(); n > 0 {
+	if n := f.seeds.count(); n > 0 {
 		total = fmt.Sprintf("/%d", n)
 	}
-	perSecond := rate(ended.events, passed.Seconds())
-	line := fmt.Sprintf("%d%s runs  %s events  %s/s, %s/s per core  %.0f runs/s", ended.seeds, total, count(ended.events),
-		count(perSecond), count(perSecond/float64(b.parallel)), rate(ended.seeds, passed.Seconds()))
+	line := fmt.Sprintf("%d%s runs  ", ended.seeds, total)
+	runs, events, cores := rate(ended.seeds, passed.Seconds()), rate(ended.events, passed.Seconds()), float64(f.parallel)
+	if f.machine { // rafttest.Machine counts no events
+		line += fmt.Sprintf("%.1f runs/s, %.1f/s per core", runs, runs/cores)
+	} else {
+		line += fmt.Sprintf("%s events  %s/s, %s/s per core  %.0f runs/s", count(ended.events), count(events), count(events/cores), runs)
+	}
 	if left > 0 {
 		line += "  " + clock(left) + " left"
 	}
