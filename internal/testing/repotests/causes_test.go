@@ -35,9 +35,9 @@ func TestDocsExplainEachCauseOnce(t *testing.T) {
 // readersOfStatuses are the files that may search the text of a status or a refusal, and why. Package oldtext gets its
 // texts as parameters, so it needs no entry.
 var readersOfStatuses = map[string]string{
-	"replica/admin/concerns.go":                       "it leaves out sentences that repeat each other",
-	"internal/replica/sim/machine/trials_operator.go": "it checks that the advice for people is right",
-	"internal/replica/sim/machine/peers_heal.go":      "its operator follows that advice",
+	"replica/admin/concerns.go":                     "it leaves out sentences that repeat each other",
+	"internal/replica/sim/machine/trials_advice.go": "it checks that the advice for people is right",
+	"internal/replica/sim/machine/peers_heal.go":    "its operator follows that advice",
 }
 
 // statusTexts are the fields and methods that give a text for people.

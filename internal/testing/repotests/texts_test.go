@@ -17,12 +17,11 @@ import (
 
 // readersOfErrors are the files that may search the text of an error, and why. A test must provoke each such error.
 var readersOfErrors = map[string]string{
-	"internal/cli/remote/endpoint.go":                 "crypto/tls does not export its alerts",
-	"internal/replica/transport/causes.go":            "likewise, and its callbacks return errors of any type",
-	"raftsql/internal/driver/call.go":                 "SQLite has no code for a missing module",
-	"raftsql/internal/schema/check.go":                "SQLite has no code for a malformed schema",
-	"raftsql/tools/s3/errors.go":                      "the SDK has no type for missing credentials",
-	"internal/replica/sim/machine/trials_operator.go": "it checks that the text tells an operator the truth",
+	"internal/cli/remote/endpoint.go":      "crypto/tls does not export its alerts",
+	"internal/replica/transport/causes.go": "likewise, and its callbacks return errors of any type",
+	"raftsql/internal/driver/call.go":      "SQLite has no code for a missing module",
+	"raftsql/internal/schema/check.go":     "SQLite has no code for a malformed schema",
+	"raftsql/tools/s3/errors.go":           "the SDK has no type for missing credentials",
 }
 
 var (

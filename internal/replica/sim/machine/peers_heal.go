@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/sim/simhost"
 	"github.com/raft/raft/internal/testing/simrule"
 )
@@ -44,7 +45,7 @@ func (r *peersRun) heal() {
 		for _, s := range r.servers {
 			if r.now >= since+strandedSteps && s.begun {
 				r.wipe(s, 0)
-			} else if s.sim != nil && s.begun && r.readsAdvice(s, "move its data directory aside") {
+			} else if s.sim != nil && s.begun && r.looksAt(s) && s.sim.Status().UnreadyCause == base.CauseOtherCluster {
 				r.moveAside(s)
 			} else if s.sim != nil && r.needsRestart(s) {
 				r.crash(s.host, false, 0)
@@ -91,15 +92,24 @@ func (r *peersRun) needsRestart(s *peerServer) bool {
 	return mayNeedAdvice && r.readsAdvice(s, "restart")
 }
 
-// readsAdvice reports whether the operator now reads the advice of a server, and finds these words.
-func (r *peersRun) readsAdvice(s *peerServer, words string) bool {
+// looksAt reports whether the operator now reads what a server reports.
+func (r *peersRun) looksAt(s *peerServer) bool {
 	// A host may be active at each multiple of its own periods, so this period is a prime.
 	const advicePeriod = 101
-	return r.now%advicePeriod == 0 && !s.host.active && strings.Contains(s.sim.Explain(), words)
+	return r.now%advicePeriod == 0 && !s.host.active
+}
+
+// readsAdvice reports whether the operator now finds these words. It is for new members: whatever they wait for, their
+// cause is base.CauseJoining, and only the text names the next step.
+func (r *peersRun) readsAdvice(s *peerServer, words string) bool {
+	return r.looksAt(s) && strings.Contains(s.sim.Explain(), words)
 }
 
 // moveAside gives a server an empty directory, on its advice. That says that nothing is lost, which must be true.
 func (r *peersRun) moveAside(s *peerServer) {
+	if advice := s.sim.Explain(); !strings.Contains(advice, "move its data directory aside") {
+		r.fail(Advice, "%v cannot take part in the cluster, but its advice does not end that: %s", s, advice)
+	}
 	if !r.mayBeStray(s) {
 		r.fail(Advice, "%v advises the operator to move its data directory aside, which could lose data: its cluster may have committed commands",
 			s)

@@ -3,8 +3,8 @@ package machine
 import (
 	"errors"
 	"slices"
-	"strings"
 
+	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/sim/simhost"
 	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/replica"
@@ -115,7 +115,7 @@ func (r *trialsRun) tryRemove(g *machineGroup, e machineEvent) {
 	case c.err == nil:
 		m.aside = true
 		r.goesOn(g, "the request to %s %v was accepted", what, m)
-	case errors.Is(c.err, replica.ErrNoEffect) && (safe || !strings.Contains(c.err.Error(), "majority")):
+	case errors.Is(c.err, replica.ErrNoEffect) && (safe || !errors.Is(c.err, engine.RefusedMajority) && !errors.Is(c.err, engine.RefusedDeparting)):
 		r.failIn(g, TrueStatus, "the request to %s %v is refused with a reason that does not apply: %v", what, m, c.err)
 	}
 }
@@ -201,38 +201,4 @@ func (r *trialsRun) tryRoll(g *machineGroup, e machineEvent) {
 	}
 	r.lasting = nil
 	r.settle()
-}
-
-// remedies has the words of an advice, and the faults that end if the operator does what they say.
-var remedies = []struct {
-	words string
-	ends  []string
-}{
-	{"make room", []string{faultFull}},
-	{"check that disk", []string{faultStuck, faultSlow}},
-	{"its log", []string{faultFiles}},
-	{"restart", []string{faultMachine, faultSnapshot}},
-}
-
-// followAdvice does what the warnings say, on the member that gives them. That must end each known fault of a disk or machine.
-func (r *trialsRun) followAdvice() {
-	for _, f := range slices.Clone(r.lasting) {
-		m := f.group.member(f.host.id)
-		if m.sim == nil || !f.named {
-			continue
-		}
-		advice := strings.Join(m.sim.Status().Warnings, "; ")
-		ended := false
-		for _, remedy := range remedies {
-			ended = ended || strings.Contains(advice, remedy.words) && slices.Contains(remedy.ends, f.kind)
-		}
-		switch {
-		case strings.Contains(advice, "delete") || strings.Contains(advice, "empty"):
-			r.failIn(f.group, Advice, "the status warnings of %v advise the operator to delete data, which this fault does not require", m)
-		case !ended && causes[f.kind] != nil && f.group.has(m):
-			r.failIn(f.group, Advice, "the status warnings of %v give no advice that would end its fault", m)
-		case strings.Contains(advice, "restart"):
-			r.crash(f.host, false, 0)
-		}
-	}
 }
