@@ -89,13 +89,16 @@ func TestEngineUsesNoClockFileSocketOrGoroutine(t *testing.T) {
 	}
 }
 
-// The simulation runs the kernel and the transport's Greetings, and must be able to repeat a run.
+// The simulation runs the kernel and the transport's decisions, and must be able to repeat a run.
 func TestKernelUsesNoClockOrGoroutine(t *testing.T) {
 	set, files := parse(t, "internal/replica/kernel")
-	greetings, err := parser.ParseFile(set, "transport/greetings.go", nil, parser.SkipObjectResolution)
-	require.NoError(t, err)
+	for _, name := range []string{"addresses", "causes", "contact", "contacts", "greetings", "outgoing"} {
+		f, err := parser.ParseFile(set, "transport/"+name+".go", nil, parser.SkipObjectResolution)
+		require.NoError(t, err)
+		files = append(files, f)
+	}
 	impure := regexp.MustCompile(`^(time\.(Now|Since|Until|After|Sleep|Tick|New)|net\.(Dial|Listen$|Lookup[^P])|rand\.)|\.(Go|AfterFunc)$`)
-	for _, f := range append(files, greetings) {
+	for _, f := range files {
 		for n := range ast.Preorder(f) {
 			switch n := n.(type) {
 			case *ast.GoStmt, *ast.SelectStmt:

@@ -141,7 +141,7 @@ func remedyOfConnecting(err error, runs bool) base.Reason {
 		return unreachable("this process needs more file descriptors")
 	case runs:
 		return remedyOneWay
-	case errors.Is(err, errSlow) || isTimeout(err):
+	case errors.Is(err, ErrSlow) || isTimeout(err):
 		return remedySilent
 	}
 	return remedyAbsent

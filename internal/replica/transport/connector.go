@@ -2,7 +2,6 @@ package transport
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"net"
 	"slices"
@@ -22,8 +21,6 @@ const (
 	keepResult = 2 * maxPause
 )
 
-var errSlow = errors.New("the connection attempt is taking too long")
-
 // connector opens connections to one host, without TLS and greetings. Only one goroutine may use it.
 type connector struct {
 	dialer *dialer
@@ -42,7 +39,7 @@ type attempt struct {
 }
 
 // connect begins an attempt, and waits for its result, or for that of an earlier attempt, whose address
-// may differ. It returns errSlow if the attempt goes on. hasOthers reports whether there are further
+// may differ. It returns ErrSlow if the attempt goes on. hasOthers reports whether there are further
 // addresses to try.
 func (c *connector) connect(ctx context.Context, address string, hasOthers func() bool) (_ net.Conn, dialed string, _ error) {
 	began, own := time.Now(), c.begin(ctx, address)
@@ -54,7 +51,7 @@ func (c *connector) connect(ctx context.Context, address string, hasOthers func(
 			return nil, address, ctx.Err()
 		case <-check.C:
 			if hasOthers() || own.patient && time.Since(began) >= shortAttempt {
-				return nil, address, errSlow
+				return nil, address, ErrSlow
 			}
 		case a := <-c.ended:
 			if a.patient {

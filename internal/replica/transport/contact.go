@@ -3,7 +3,6 @@ package transport
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -27,10 +26,10 @@ const (
 // contact holds what a host knows of another one, for all groups: its addresses, and why it cannot be
 // reached. It logs when that changes.
 type contact struct {
-	id       uint64
-	logger   *slog.Logger
-	needed   func(host uint64) bool                      // Config.Needs
-	unlessAt func(address string, host uint64, f func()) // Transport.unlessAt
+	id      uint64
+	cfg     *Config
+	network Network
+	use     usage
 	// received is the result of Transport.Received.
 	received atomic.Uint64
 
@@ -42,15 +41,15 @@ type contact struct {
 	outage   outage
 	noBulk   string // belonging.Contact.NoBulk
 	unlisted string // the last address at which the host has answered, while the known one failed
+	// there holds, for each lane, the host that has answered its last greeting, or nil.
+	there [wire.Lanes]*wire.Remote
 	// calls counts the open connections from the other host. greeted is set if one has begun since
 	// the last connection to it ended: an older one may be dead.
 	calls   int
 	greeted bool
 	copies  copies
-	// broke: the other host has closed the connection. refuses: it has accepted no new one since. gone gets
-	// the conclusion.
+	// broke: the other host has closed the connection. refuses: it has accepted no new one since.
 	broke, refuses bool
-	gone           func(host uint64)
 }
 
 // noteGone reports once that the process of the other host has ended: its connections have broken, and it accepts
@@ -60,8 +59,8 @@ func (c *contact) noteGone() {
 	gone := c.broke && c.refuses && c.calls == 0
 	c.broke = c.broke && !gone
 	c.mu.Unlock()
-	if gone && c.gone != nil {
-		c.gone(c.id)
+	if gone && c.cfg.Events.Gone != nil {
+		c.cfg.Events.Gone(c.id)
 	}
 }
 
@@ -113,7 +112,7 @@ func (c *contact) next() (address string, claimed, runs bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.answer == nil && c.outage.since.IsZero() {
-		c.outage.since = time.Now()
+		c.outage.since = c.network.Now()
 	}
 	address, claimed = c.addresses.Next()
 	return address, claimed, c.greeted && c.calls > 0
@@ -128,8 +127,6 @@ func (c *contact) all() []string {
 	}
 	return c.addresses.all()
 }
-
-func (c *contact) hasSeveral() bool { return len(c.all()) > 1 }
 
 // working returns the address of the present connection, or "".
 func (c *contact) working() string {
@@ -148,7 +145,23 @@ func (c *contact) connected(address string, answer *wire.Answer) {
 	c.broke = false
 	c.mu.Unlock()
 	if len(ended.warned) > 0 {
-		c.logger.Info("a member is reachable again", "peer", c.id, "address", address, "after", time.Since(ended.since).Round(time.Millisecond))
+		c.cfg.Logger.Info("a member is reachable again", "peer", c.id, "address", address, "after", c.network.Now().Sub(ended.since).Round(time.Millisecond))
+	}
+}
+
+func (c *contact) answered(on wire.Route, there *wire.Remote) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.there[on.Lane] = there
+}
+
+// verify ends the connection of a lane unless reconfirm accepts it.
+func (c *contact) verify(on wire.Route) {
+	c.mu.Lock()
+	there := c.there[on.Lane]
+	c.mu.Unlock()
+	if there != nil && !reconfirm(c.cfg.Greeter, there) {
+		c.network.Redial(on)
 	}
 }
 
@@ -180,6 +193,7 @@ func (c *contact) unused() {
 	defer c.mu.Unlock()
 	c.address = ""
 	c.answer = nil
+	c.there = [wire.Lanes]*wire.Remote{}
 	c.outage = outage{}
 	c.greeted = false
 	c.broke = false
@@ -188,18 +202,18 @@ func (c *contact) unused() {
 
 // isBreak reports whether the other host, and not this one, has ended a connection with this error.
 func isBreak(err error) bool {
-	return !isTimeout(err) && !errors.Is(err, errMoved) && !errors.Is(err, errStuck)
+	return !isTimeout(err) && !errors.Is(err, ErrMoved) && !errors.Is(err, errStuck)
 }
 
 // failed notes a cause, and logs it if it is the first of its kind in this outage.
 func (c *contact) failed(why cause) {
 	defer c.noteGone()
-	needed := c.needed(c.id)
+	needed := c.cfg.Needs(c.id)
 	c.mu.Lock()
 	c.refuses = c.refuses || why.mayPass()
 	o, all := &c.outage, c.addresses.all()
 	if o.since.IsZero() {
-		o.since = time.Now()
+		o.since = c.network.Now()
 	}
 	why = o.explain(why)
 	o.causes = slices.DeleteFunc(o.causes, func(old cause) bool { return !slices.Contains(all, old.address) })
@@ -209,17 +223,17 @@ func (c *contact) failed(why cause) {
 		o.causes[i] = why
 	}
 	// A claimed address may be that of a stranger, and another address may still work.
-	due := needed && !c.addresses.claimed && (time.Since(o.since) >= restartTime || !why.mayPass() && len(all) == 1)
+	due := needed && !c.addresses.claimed && (c.network.Now().Sub(o.since) >= restartTime || !why.mayPass() && len(all) == 1)
 	warns := due && len(o.warned) < mostCauses && !slices.Contains(o.warned, why.kind())
 	if warns {
 		o.warned = append(o.warned, why.kind())
 	}
 	c.mu.Unlock()
 	if warns && why.remedy == remedySuccessor {
-		c.logger.Info("a new member is running at the address of an existing member, "+
+		c.cfg.Logger.Info("a new member is running at the address of an existing member, "+
 			"so the existing member has probably lost its data", "peer", c.id, "address", why.address)
 	} else if warns {
-		c.logger.Warn("a member cannot be reached", "peer", c.id, "address", why.address, "why", why.String())
+		c.cfg.Logger.Warn("a member cannot be reached", "peer", c.id, "address", why.address, "why", why.String())
 	}
 }
 
@@ -236,8 +250,8 @@ func (c *contact) describe() belonging.Contact {
 		return known
 	case len(o.causes) == 1:
 		return belonging.Contact{Trouble: o.causes[0].String(), Cause: o.causes[0].code(), TooOld: isTooOld(o.causes[0].err)}
-	case len(o.causes) == 0 && !o.since.IsZero() && time.Since(o.since) >= slowAfter:
-		return belonging.Contact{Trouble: cause{err: errSlow, remedy: remedySilent}.String(), Cause: base.CauseUnreachable}
+	case len(o.causes) == 0 && !o.since.IsZero() && c.network.Now().Sub(o.since) >= slowAfter:
+		return belonging.Contact{Trouble: cause{err: ErrSlow, remedy: remedySilent}.String(), Cause: base.CauseUnreachable}
 	}
 	var all []string
 	for _, why := range o.causes {
@@ -253,13 +267,15 @@ func (c *contact) compareAddress() {
 	unknown := !c.addresses.claimed && address == c.addresses.announced && !slices.Contains(c.addresses.list, address)
 	c.mu.Unlock()
 	if unknown {
-		c.logger.Warn("a member responds at an address other than its registered one, so new members may not reach "+
+		c.cfg.Logger.Warn("a member responds at an address other than its registered one, so new members may not reach "+
 			"that member: if the member has moved, call Move to update its address",
 			"peer", c.id, "address", address, "known", named)
-		c.unlessAt(named, c.id, func() { // otherwise the two are only different names
+		c.network.Probe(named, func(there belonging.Identity) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			c.unlisted = address
+			if there.ID != c.id { // otherwise the two are only different names
+				c.unlisted = address
+			}
 		})
 	}
 }

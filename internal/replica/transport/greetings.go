@@ -10,48 +10,18 @@ import (
 	"github.com/raft/raft/internal/replica/wire"
 )
 
-// This file decides what follows from greetings and answers. It needs no connection, so the simulation uses it, too.
+// This file says what greetings and answers mean. It needs no connection, so the simulation uses it, too.
 
-// AddressBook holds the Addresses of other hosts.
-type AddressBook interface {
-	// Locate changes the addresses of a host. `change` reports whether it has added one.
-	Locate(host uint64, change func(*Addresses) bool)
-	// Announce passes the address in a greeting to Addresses.Announce, if its sender is known.
-	Announce(*wire.Greeting)
+// Source is a lane from a directory. A new connection ends the former one with the same Source. Hosts of two clusters
+// may connect with the same id, and must not close each other's connections.
+type Source struct {
+	route wire.Route
+	dirID string
 }
 
-// Accepted is called when another host has connected to send frames. This host uses the address in the greeting if
-// it has no other, or if the greeting has the stored directory id.
-func (c *Config) Accepted(g *wire.Greeting, book AddressBook) {
-	if c.Usable(g.Address) {
-		book.Locate(g.From, func(a *Addresses) bool { return a.Claim(g.Address) })
-	}
-	c.announce(g, book)
-	c.Events.Connected(c.Greeter.Sender(g))
-}
-
-// Recheck is called for the greeting of each open connection when directory ids were stored. This host may now believe it.
-func (c *Config) Recheck(g *wire.Greeting, book AddressBook) {
-	_ = c.Greeter.CheckAdmitted(g)  // the greeter tells the host, which then ends
-	if g.Lane == wire.LaneControl { // a connection of another lane may be left over from an earlier address
-		c.announce(g, book)
-	}
-}
-
-func (c *Config) announce(g *wire.Greeting, book AddressBook) {
-	if c.Greeter.DirOf(g.From) == g.DirID && c.Usable(g.Address) && c.Dialable(g.Address) {
-		book.Announce(g)
-	}
-}
-
-// Refusing is called with the results of Greeter.Answer when this host refuses a connection.
-func (e *Events) Refusing(g *wire.Greeting, a *wire.Answer, mistaken error) {
-	if a.Recovered {
-		e.MetAfterRecovery(g.From, true)
-	}
-	if mistaken != nil {
-		e.Mistaken(mistaken)
-	}
+// SourceOf returns the Source of the connection with this greeting.
+func SourceOf(g *wire.Greeting) Source {
+	return Source{route: wire.Route{Host: g.From, Lane: g.Lane}, dirID: g.DirID}
 }
 
 var errRecovered = base.WithCause(base.CauseRecovered, errors.New("it was recovered, and goes on without this member"))
@@ -61,8 +31,8 @@ func refusalIn(a *wire.Answer) error {
 	return base.WithCause(oldtext.Refusal(a.Refused, base.Cause(a.Cause)), errors.New(a.Refused))
 }
 
-// Refusal returns an error if an answer allows no connection. It has a base.Cause.
-func Refusal(host uint64, address string, a *wire.Answer) error {
+// refusalError returns an error if an answer allows no connection. It has a base.Cause.
+func refusalError(host uint64, address string, a *wire.Answer) error {
 	switch {
 	case a.Recovered:
 		return fmt.Errorf("%w %d at %s: %w", wire.ErrRefused, host, address, errRecovered)
@@ -72,27 +42,19 @@ func Refusal(host uint64, address string, a *wire.Answer) error {
 	return nil
 }
 
-// DialFailed is called when this host has got no connection for frames. `refusal` may be nil. The result is the
-// error to show.
-func (e *Events) DialFailed(host uint64, address string, refusal *wire.Answer, err error) error {
-	if refusal == nil {
-		return err
+// Judge returns an error if this host must not use a connection with this answer. If the other host has refused it,
+// Judge also returns that answer.
+func Judge(greeter *wire.Greeter, host uint64, address string, a *wire.Answer) (refusal *wire.Answer, _ error) {
+	wentBack := greeter.CheckAnswer(host, a, address)
+	if err := refusalError(host, address, a); err != nil {
+		return a, err
 	}
-	if refusal.Successor {
-		err = refusalIn(refusal)
-	}
-	if refusal.OtherDir {
-		e.Refused(host, address, err)
-	}
-	if refusal.Recovered {
-		e.MetAfterRecovery(host, false)
-	}
-	return err
+	return nil, wentBack
 }
 
-// Reconfirm checks that a connection leads to the directory that was stored since the answer, if any. It also
+// reconfirm checks that a connection leads to the directory that was stored since the answer, if any. It also
 // compares the extents, which was not possible before.
-func Reconfirm(greeter *wire.Greeter, there *wire.Remote) (ok bool) {
+func reconfirm(greeter *wire.Greeter, there *wire.Remote) (ok bool) {
 	return !there.IsNot(greeter.DirOf(there.ID)) && greeter.CheckAgain(there) == nil
 }
 
@@ -107,6 +69,11 @@ func IdentityOf(answer *wire.Answer, err error) belonging.Identity {
 		return unidentified(wire.ErrNoGreeting, remedyOfGreeting(wire.ErrNoGreeting))
 	}
 	return belonging.Identity{ID: answer.ID, Address: answer.Address, NonVoter: answer.NonVoter}
+}
+
+// NoIdentity takes the place of IdentityOf if no connection has come about.
+func NoIdentity(err error) belonging.Identity {
+	return unidentified(err, remedyOfConnecting(err, false))
 }
 
 func unidentified(err error, remedy base.Reason) belonging.Identity {

@@ -19,10 +19,10 @@ func TestReconfirmNoticesOlderCopy(t *testing.T) {
 		Extents: &wire.Extents{AtStart: 10, WentBack: func(err error) { proof = err }},
 	}
 	auditor := greeter.Answerer(2, &wire.Answer{DirID: "dir-2", Heard: wire.Extent{Synced: 11}})
-	require.True(t, Reconfirm(greeter, auditor))
+	require.True(t, reconfirm(greeter, auditor))
 
 	stored = "dir-2"
-	require.False(t, Reconfirm(greeter, auditor))
+	require.False(t, reconfirm(greeter, auditor))
 	require.ErrorContains(t, proof, "runs on an older copy of its directory")
 }
 
@@ -50,10 +50,10 @@ func TestRefusalHasItsCauseAndItsReleasedText(t *testing.T) {
 		answer, _ := h.Answer(g)
 		c.amend(g, &answer, false)
 		require.EqualValues(t, want, answer.Cause)
-		require.Equal(t, want, base.CauseOf(Refusal(1, "a", &answer)))
+		require.Equal(t, want, base.CauseOf(refusalError(1, "a", &answer)))
 
 		answer.Cause = ""
-		err := Refusal(1, "a", &answer)
+		err := refusalError(1, "a", &answer)
 		require.Equal(t, want, base.CauseOf(err))
 		require.Equal(t, want, oldtext.Refusal(err.Error(), ""))
 	}

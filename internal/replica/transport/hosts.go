@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/replica/wire"
-	"github.com/raft/raft/internal/sys/notify"
 )
 
 // A Transport keeps for another host only what it needs. An address costs a little memory. Goroutines and
@@ -21,10 +20,8 @@ const (
 	unusedRounds = 4
 )
 
-// otherHost is a host whose address is known. Transport.mu guards its fields, except for sends.
-type otherHost struct {
-	contact *contact
-	stop    context.CancelFunc // ends the peers; nil if there are none
+// usage tells whether another host is in use. Contacts.mu guards its fields, except for sends.
+type usage struct {
 	// sends is peer.sends. seen is its value at the last Tidy, and quiet counts the rounds without a change.
 	sends atomic.Uint64
 	seen  uint64
@@ -50,18 +47,17 @@ func (t *Transport) Send(to wire.Route, frames []byte) (empty []byte) {
 func (t *Transport) startPeers(to wire.Route) *peer {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	h, peers := t.hosts[to.Host], *t.peers.Load()
-	if h == nil || h.stop != nil || t.closed { // Run may already have returned
+	peers := *t.peers.Load()
+	if !t.Knows(to.Host) || t.stops[to.Host] != nil || t.closed { // Run may already have returned
 		return peers[to]
 	}
 	ctx, stop := context.WithCancel(t.ctx)
-	h.stop = stop
-	h.quiet = 0
+	t.stops[to.Host] = stop
 	peers = maps.Clone(peers) // others may be reading the old map
 	for l := range wire.Lanes {
 		p := newPeer(wire.Route{Host: to.Host, Lane: l}, t.dialer, t.cfg.Logger, &t.cfg.Events)
-		p.sends = &h.sends
-		p.contact = h.contact
+		p.out = t.Outgoing(p.route) // only Tidy forgets a host, and it needs the mutex
+		p.sends = &p.out.contact.use.sends
 		p.isLight = t.cfg.IsLight
 		peers[p.route] = p
 	}
@@ -79,78 +75,36 @@ func (t *Transport) Tidy(named map[uint64]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	peers := maps.Clone(*t.peers.Load())
-	for id, h := range t.hosts {
-		h.quiet++
-		if sends := h.sends.Load(); sends != h.seen {
-			h.seen, h.quiet = sends, 0
-		}
-		unused := h.quiet >= unusedRounds
-		if unused && h.stop != nil {
-			h.stop()
-			h.stop = nil
-			h.contact.unused()
+	for _, c := range t.endRound(named) {
+		if stop := t.stops[c.id]; stop != nil {
+			stop()
+			delete(t.stops, c.id)
+			c.unused()
 			for l := range wire.Lanes {
-				delete(peers, wire.Route{Host: id, Lane: l})
+				delete(peers, wire.Route{Host: c.id, Lane: l})
 			}
 		}
-		if unused && !named[id] && !h.located && !h.contact.isCalled() {
-			delete(t.hosts, id)
-		}
-		h.located = false
 	}
 	t.peers.Store(&peers)
 }
 
-// Knows reports whether an address of a host is known.
-func (t *Transport) Knows(id uint64) bool { return t.contact(id) != nil }
-
-func (t *Transport) named(id uint64) (all []string) {
-	if c := t.contact(id); c != nil {
-		c.change(func(a *Addresses) { all = a.Named() })
+// endRound returns the unused hosts, and forgets those that Tidy says.
+func (cs *Contacts) endRound(named map[uint64]bool) (unused []*contact) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	for id, c := range cs.hosts {
+		u := &c.use
+		u.quiet++
+		if sends := u.sends.Load(); sends != u.seen {
+			u.seen, u.quiet = sends, 0
+		}
+		if u.quiet >= unusedRounds {
+			unused = append(unused, c)
+			if !named[id] && !u.located && !c.isCalled() {
+				delete(cs.hosts, id)
+			}
+		}
+		u.located = false
 	}
-	return all
-}
-
-// Reach stores addresses from a Config or a log: see Addresses.Name.
-func (t *Transport) Reach(named map[uint64]string, current bool) {
-	for id, address := range named {
-		t.Locate(id, func(a *Addresses) bool { return a.Name(address, current) })
-	}
-}
-
-// Locate implements AddressBook.
-func (t *Transport) Locate(id uint64, change func(*Addresses) bool) {
-	if id == t.cfg.Greeter.Self.ID {
-		return
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	h := t.hosts[id]
-	if h == nil {
-		h = &otherHost{contact: &contact{id: id, gone: t.cfg.Events.Gone, needed: t.cfg.Needs, unlessAt: t.unlessAt, logger: t.cfg.Logger}}
-		t.hosts[id] = h
-	}
-	h.located = true
-	changed := false
-	h.contact.change(func(a *Addresses) { changed = change(a) })
-	if !changed || h.stop == nil || t.cfg.Greeter.DirOf(id) != "" {
-		return
-	}
-	// Without a directory id, only the address shows that a connection leads to the right host.
-	peers := *t.peers.Load()
-	for l := range wire.Lanes {
-		p := peers[wire.Route{Host: id, Lane: l}]
-		notify.Send(p.moved)
-		notify.Send(p.heard)
-	}
-}
-
-// contact returns the contact with a host, or nil if no address of it is known.
-func (t *Transport) contact(id uint64) *contact {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if h := t.hosts[id]; h != nil {
-		return h.contact
-	}
-	return nil
+	return unused
 }

@@ -23,8 +23,8 @@ func TestOnlyNeededHostsAreKept(t *testing.T) {
 		Greeter: &wire.Greeter{Self: wire.Remote{ID: 1}, DirOf: func(uint64) string { return "" }},
 		Usable:  yes, Dialable: yes, Logger: slog.New(slog.DiscardHandler), Events: Events{Connected: func(*wire.Remote) {}},
 	})
-	tr.heard(&wire.Greeting{From: stranger, Address: "stranger"})()
-	tr.heard(&wire.Greeting{From: caller, Address: "caller"})
+	tr.Accepted(&wire.Greeting{From: stranger, Address: "stranger"})()
+	tr.Accepted(&wire.Greeting{From: caller, Address: "caller"})
 	tr.Reach(map[uint64]string{named: "named", unnamed: "unnamed"}, true)
 	assert.Empty(t, tr.crew.running, "nothing was sent")
 
@@ -71,7 +71,7 @@ func (l *pipeListener) dial(_ context.Context, address string) (net.Conn, error)
 // A host audits only those that it has dialed, also if the other one's greeting has come before the log was read.
 func TestConnectionIsReportedAndKeptAtAnyAddress(t *testing.T) {
 	greet := func(address string) func(*Transport) {
-		return func(tr *Transport) { tr.heard(&wire.Greeting{From: 2, DirID: "dir-2", Address: address}) }
+		return func(tr *Transport) { tr.Accepted(&wire.Greeting{From: 2, DirID: "dir-2", Address: address}) }
 	}
 	name := func(address string) func(*Transport) {
 		return func(tr *Transport) { tr.Reach(map[uint64]string{2: address}, true) }

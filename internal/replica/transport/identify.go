@@ -27,13 +27,9 @@ func (t *Transport) Identify(address string) {
 	})
 }
 
-// unlessAt calls f in the background, unless the host answers at the address.
-func (t *Transport) unlessAt(address string, host uint64, f func()) {
-	t.crew.start(jobConnection, func() {
-		if t.Ask(t.ctx, address, func(belonging.Identity) {}).ID != host {
-			f()
-		}
-	})
+// Probe implements Network.
+func (t *Transport) Probe(address string, result func(belonging.Identity)) {
+	t.crew.start(jobConnection, func() { result(t.Ask(t.ctx, address, func(belonging.Identity) {})) })
 }
 
 // takeQuestion reports whether Identify was called for an address since the last time.
@@ -65,30 +61,30 @@ func (t *Transport) Ask(ctx context.Context, address string, slow func(belonging
 	defer connector.stop()
 	never := func() bool { return false }
 	conn, _, err := connector.connect(ctx, address, never)
-	for errors.Is(err, errSlow) { // the attempt goes on, and a second one joins it
+	for errors.Is(err, ErrSlow) { // the attempt goes on, and a second one joins it
 		slow(unidentified(err, remedySilent))
 		conn, _, err = connector.connect(ctx, address, never)
 	}
 	if err != nil {
-		return unidentified(err, remedyOfConnecting(err, false))
+		return NoIdentity(err)
 	}
 	_, answer, err := t.dialer.greet(ctx, conn, 0, address, wire.Greeting{Purpose: wire.PurposeIdentify})
 	hangUp(conn) // the other end has said all, so the last message of TLS is not needed
 	return IdentityOf(answer, err)
 }
 
-// askBack asks at the address of a host whose greeting waits for its answer. After a failure, the result is empty.
+// askBack asks at the address of a host whose greeting waits for its answer. After a failure, the result is nil.
 func (d *dialer) askBack(ctx context.Context, address string) *wire.Answer {
 	ctx, cancel := context.WithTimeout(ctx, wire.GreetTimeout/2)
 	defer cancel()
 	conn, err := d.connect(ctx, address)
 	if err != nil {
-		return &wire.Answer{}
+		return nil
 	}
 	defer hangUp(conn)
 	_, answer, err := d.greet(ctx, conn, 0, address, wire.Greeting{Purpose: wire.PurposeIdentify})
 	if err != nil {
-		return &wire.Answer{}
+		return nil
 	}
 	return answer
 }

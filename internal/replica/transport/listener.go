@@ -34,15 +34,8 @@ type listener struct {
 	crew      *crew
 
 	mu sync.Mutex
-	// incoming holds the connection that delivers the frames of each source.
-	incoming map[source]*incoming
-}
-
-// source is a lane from a directory. Hosts of two clusters may connect with the same id, and must not
-// close each other's connections.
-type source struct {
-	wire.Route
-	dirID string
+	// incoming holds the connection that delivers the frames of each Source.
+	incoming map[Source]*incoming
 }
 
 // incoming is a connection that delivers frames. done is closed when it has delivered its last one.
@@ -144,18 +137,13 @@ func (l *listener) admit(conn net.Conn, byProgram *bool) (g wire.Greeting, _ err
 
 // handle answers a greeting, and serves its purpose.
 func (l *listener) handle(ctx context.Context, conn net.Conn, g wire.Greeting) error {
-	answer, mistaken := l.greeter.Answer(&g)
-	if g.Purpose == wire.PurposeIdentify && answer.Refused == "" {
-		return wire.WriteGreeting(conn, answer)
-	}
-	l.transport.amend(&g, &answer)
-	if l.greeter.MustAskBack(&g) {
-		reply := l.transport.dialer.askBack(ctx, g.Address)
-		defer func() { _ = l.greeter.CheckAnswer(g.From, reply, g.Address) }() // the greeter tells the host, which then ends
-	}
+	answer, sent := l.transport.Answer(&g, func(address string) *wire.Answer { return l.transport.dialer.askBack(ctx, address) })
+	defer sent()
 	if answer.Refused != "" {
-		l.transport.refused(&g, &answer, mistaken)
 		return errors.Join(errors.New(answer.Refused), wire.WriteGreeting(conn, answer))
+	}
+	if g.Purpose == wire.PurposeIdentify {
+		return wire.WriteGreeting(conn, answer)
 	}
 	_, secured := conn.(*tls.Conn)
 	answer.Checked = !secured || !g.TLS // a sidecar may end the TLS of one side
@@ -172,7 +160,7 @@ func (l *listener) handle(ctx context.Context, conn net.Conn, g wire.Greeting) e
 	if ctx.Err() != nil {
 		return ctx.Err() // the line above may have undone the deadline of hangUp
 	}
-	defer l.transport.heard(&g)()
+	defer l.transport.Accepted(&g)()
 	var pings sync.WaitGroup
 	ctx, cancel := context.WithCancel(ctx)
 	counted := &arrivals{Conn: conn}
@@ -225,7 +213,7 @@ func (l *listener) greetings() (all []*wire.Greeting) {
 // connection has delivered its last frame, so that frames of a lane never overtake each other. Call
 // the result when conn has delivered its last frame.
 func (l *listener) takeOver(g *wire.Greeting, conn net.Conn) (done func()) {
-	s := source{Route: wire.Route{Host: g.From, Lane: g.Lane}, dirID: g.DirID}
+	s := SourceOf(g)
 	in := &incoming{conn: conn, greeting: g, done: make(chan struct{})}
 	l.mu.Lock()
 	former := l.incoming[s]

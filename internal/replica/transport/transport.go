@@ -69,7 +69,7 @@ type Events struct {
 
 // Transport holds the connections of a host, in both directions.
 type Transport struct {
-	cfg       Config
+	*Contacts
 	ctx       context.Context
 	listener  *listener
 	dialer    *dialer
@@ -77,9 +77,9 @@ type Transport struct {
 	wrongSums atomic.Uint64
 	refusal   atomic.Pointer[refusal]
 
-	mu     sync.Mutex // guards hosts, closed, warned, identifying, expected, and changes of peers
+	mu     sync.Mutex // guards stops, closed, warned, identifying, expected, and changes of peers
 	peers  atomic.Pointer[map[wire.Route]*peer]
-	hosts  map[uint64]*otherHost
+	stops  map[uint64]context.CancelFunc // each ends the peers of a host
 	closed bool
 	warned map[string]time.Time // when each warning was last logged
 	// identifying holds the addresses that are being identified. The value is set if a further question waits.
@@ -89,13 +89,13 @@ type Transport struct {
 
 // New returns a Transport that works until ctx ends. The caller must call Run.
 func New(ctx context.Context, cfg Config) *Transport {
-	t := &Transport{cfg: cfg, ctx: ctx, hosts: map[uint64]*otherHost{}, warned: map[string]time.Time{}, identifying: map[string]bool{}}
+	t := &Transport{ctx: ctx, stops: map[uint64]context.CancelFunc{}, warned: map[string]time.Time{}, identifying: map[string]bool{}}
 	t.dialer = &dialer{
 		Greeter: cfg.Greeter, tls: cfg.TLS, verify: cfg.VerifyMember, judge: t.judgeDialed, own: cfg.Dial, crew: &t.crew, garbled: t.garbled,
 	}
-	cfg.Greeter.Named = t.named
+	t.Contacts = NewContacts(&cfg, t)
 	t.peers.Store(&map[wire.Route]*peer{})
-	t.listener = &listener{Listener: cfg.Listener, transport: t, greeter: cfg.Greeter, logger: cfg.Logger, crew: &t.crew, incoming: map[source]*incoming{}}
+	t.listener = &listener{Listener: cfg.Listener, transport: t, greeter: cfg.Greeter, logger: cfg.Logger, crew: &t.crew, incoming: map[Source]*incoming{}}
 	return t
 }
 
@@ -113,24 +113,18 @@ func (t *Transport) Run() {
 	}
 }
 
-// Contact describes the connections to a host.
-func (t *Transport) Contact(id uint64) belonging.Contact {
-	if c := t.contact(id); c != nil {
-		return c.describe()
+// Now implements Network.
+func (t *Transport) Now() time.Time { return time.Now() }
+
+// Redial implements Network.
+func (t *Transport) Redial(r wire.Route) {
+	if p := (*t.peers.Load())[r]; p != nil {
+		notify.Send(p.moved)
 	}
-	return belonging.Contact{}
 }
 
-// Verify is called when directory ids were stored. It ends connections that lead to other directories,
-// and now believes the earlier greetings from these directories.
-func (t *Transport) Verify() {
-	for _, p := range *t.peers.Load() {
-		p.verify()
-	}
-	for _, g := range t.listener.greetings() {
-		t.cfg.Recheck(g, t)
-	}
-}
+// Verify is called when directory ids were stored: see Contacts.Reconsider.
+func (t *Transport) Verify() { t.Reconsider(t.listener.greetings()) }
 
 // ReleaseMemory releases unused buffers.
 func (t *Transport) ReleaseMemory() {
@@ -172,37 +166,12 @@ func (t *Transport) DialSnapshot(ctx context.Context, host uint64, cluster wire.
 	return nil, nil, cmp.Or(context.Cause(ctx), failure)
 }
 
-// heard is called when another host has connected, which shows that it is up. If connections to
-// that host have failed, this host retries at once. Call the result when the connection has ended.
-func (t *Transport) heard(g *wire.Greeting) (ended func()) {
-	if own := t.cfg.Greeter.Settings; g.Settings != nil && *g.Settings != own {
-		t.Warn("another member has different Tick or Quiesce settings: these settings must be the same on all "+
-			"members, or needless elections occur",
-			"peer", g.From, "address", g.Address, "tick", own.Tick, "peer_tick", g.Settings.Tick, "quiesce", own.Quiesce, "peer_quiesce", g.Settings.Quiesce)
-	}
-	t.cfg.Accepted(g, t)
+// Retry implements Network.
+func (t *Transport) Retry(host uint64) {
 	for l := range wire.Lanes {
-		if p := (*t.peers.Load())[wire.Route{Host: g.From, Lane: l}]; p != nil {
+		if p := (*t.peers.Load())[wire.Route{Host: host, Lane: l}]; p != nil {
 			notify.Send(p.heard)
 		}
-	}
-	if c := t.contact(g.From); c != nil {
-		return c.called()
-	}
-	return func() {}
-}
-
-// Announce implements AddressBook.
-func (t *Transport) Announce(g *wire.Greeting) {
-	if c := t.contact(g.From); c != nil {
-		c.announce(g)
-	}
-}
-
-// amend adds what this host knows of another one to the answer to its greeting.
-func (t *Transport) amend(g *wire.Greeting, a *wire.Answer) {
-	if c := t.contact(g.From); c != nil {
-		c.amend(g, a, t.cfg.Greeter.DirOf(g.From) == g.DirID)
 	}
 }
 
@@ -221,25 +190,6 @@ func (t *Transport) garbled(host uint64, address string) {
 
 // WrongSums counts the connections that this host has closed because of a wrong checksum.
 func (t *Transport) WrongSums() uint64 { return t.wrongSums.Load() }
-
-// refused is called when this host refuses a connection. mistaken is the result of Greeter.Answer.
-func (t *Transport) refused(g *wire.Greeting, a *wire.Answer, mistaken error) {
-	t.cfg.Events.Refusing(g, a, mistaken)
-	why := a.Refused
-	if a.Recovered {
-		why = fmt.Sprintf("Recover was run on this member, and removed member %d from its cluster", g.From)
-	}
-	text := "refusing a connection"
-	if mistaken != nil {
-		text = "another cluster has a member with this id and address. If this member has lost its disk, or Recover was run on it, " +
-			"two clusters may be accepting commands (split brain): stop one of them"
-	}
-	if t.cfg.Greeter.ForPredecessor(g) {
-		t.cfg.Logger.Debug("refusing a connection for a former member at this address", "peer", g.From, "former", g.To)
-		return
-	}
-	t.Warn(text, "peer", g.From, "address", g.Address, "why", why)
-}
 
 // A host logs the same warning once every warnPause, and at most mostWarnings different ones.
 const (

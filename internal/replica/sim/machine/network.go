@@ -118,7 +118,7 @@ func (r *machineRun) breakConnections(a, b *machineHost) {
 // seemsGone usually lets a host conclude that the process of another one has ended.
 func (r *machineRun) seemsGone(gone, to *machineHost) {
 	if to.sim != nil && r.plan.noise(uint64(r.now), to.id, 40)%4 > 0 {
-		to.sim.Gone(gone.id)
+		to.sim.Rejected(gone.id)
 	}
 }
 

@@ -92,24 +92,6 @@ type Host struct {
 	fetches   []*EntryFetch // those that have begun, and that TakeFetches has not returned
 }
 
-// clock counts ticks, and holds the work that ends with the next one.
-type clock struct {
-	ticks int
-	due   []func()
-}
-
-// now is a wall clock that jumps back at each start.
-func (c *clock) now() int64 { return 1e18 + int64(c.ticks)*int64(tick) }
-
-func (c *clock) later(f func()) { c.due = append(c.due, f) }
-
-func (c *clock) tick() {
-	for _, f := range c.due {
-		f()
-	}
-	c.ticks, c.due = c.ticks+1, nil
-}
-
 // Open opens a host, like replica.NewHost and replica.Open do.
 func Open(machines replicasim.Machines, o Options) (*Host, error) {
 	k, err := kernel.Open(o.config(), kernel.Options{
@@ -127,7 +109,7 @@ func Open(machines replicasim.Machines, o Options) (*Host, error) {
 	}
 	h.network = newNetwork(k.TransportConfig(), &h.clock, o)
 	h.workers = k.Attach(driver{h}, h.network, &h.writer, engine.Config{
-		Workers: uint64(max(o.Workers, 1)), Contact: h.network.contact, Clock: h.clock.now,
+		Workers: uint64(max(o.Workers, 1)), Contact: h.network.Contact, Clock: h.clock.now,
 		MostSaving:    1, // one snapshot at a time, so that even the few simulated groups must queue
 		LeastRetained: 1, // so that the few simulated commands reach the limit
 		MostTaken:     o.MostTaken,
@@ -284,8 +266,8 @@ func (h *Host) Receive(connection any, b []byte) error {
 // Lost tells the host that its connections with another host have broken.
 func (h *Host) Lost(id uint64) { h.network.disconnect(id) }
 
-// Gone tells the host that the process of another one seems to have ended.
-func (h *Host) Gone(id uint64) { h.network.cfg.Events.Gone(id) }
+// Rejected may follow Lost. The host tries to connect again, and finds the port closed, as if that process had ended.
+func (h *Host) Rejected(id uint64) { h.network.reject(id) }
 
 // Fill appends an entry of this size to the log of Options.Neighbour.
 func (h *Host) Fill(size int) error { return h.neighbour.fill(size) }

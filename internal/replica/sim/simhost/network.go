@@ -3,15 +3,12 @@ package simhost
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"errors"
 	"io"
-	"maps"
 	"slices"
+	"time"
 
-	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/belonging"
-	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/transport"
 	"github.com/raft/raft/internal/replica/wire"
 )
@@ -29,29 +26,68 @@ type Frames struct {
 // BulkLane is the Frames.Lane of commands.
 const BulkLane = int(wire.LaneBulk)
 
-// network is the kernel.Network and the transport.AddressBook of a Host.
+var (
+	errReset    = errors.New("connection reset by peer")
+	errRejected = errors.New("connection refused")
+)
+
+// network takes the place of a transport.Transport. Like that, it leaves all decisions to its Contacts.
 type network struct {
-	cfg       transport.Config
-	clock     *clock
-	version   Version
-	hostAt    func(address string) *Host // Options.Dial
-	peers     map[uint64]*peer
-	greetings []*wire.Greeting  // of the connections from other hosts
-	sent      []Frames          // in the current step
-	received  map[uint64]uint64 // counts the messages of the bulk lane, by their sender
-	reader    *bufio.Reader
-	frame     [1]wire.Frame // the one that is being delivered
+	*transport.Contacts
+	cfg      transport.Config
+	clock    *clock
+	version  Version
+	hostAt   func(address string) *Host // Options.Dial
+	peers    map[uint64]*peer
+	incoming []incoming
+	sent     []Frames          // in the current step
+	received map[uint64]uint64 // counts the messages of the bulk lane, by their sender
+	reader   *bufio.Reader
+	frame    [1]wire.Frame // the one that is being delivered
+}
+
+// peer connects to another host. Both lanes share its connection. Greetings take no time, and there is no pause
+// between two attempts.
+type peer struct {
+	out  *transport.Outgoing
+	link *link // nil if there is no connection
+}
+
+// link is a connection.
+type link struct {
+	to      *network
+	address string
+	from    *wire.Remote // the sender, as the receiver sees it
+	closed  bool         // by the receiver
+}
+
+// incoming is a connection from another host. ended is the result of Contacts.Accepted.
+type incoming struct {
+	greeting *wire.Greeting
+	ended    func()
 }
 
 func newNetwork(cfg transport.Config, clock *clock, o Options) *network {
 	n := &network{cfg: cfg, clock: clock, version: o.Version, hostAt: o.Dial, peers: map[uint64]*peer{}, received: map[uint64]uint64{}, reader: bufio.NewReader(nil)}
-	cfg.Greeter.Named = func(id uint64) []string { return cmp.Or(n.peers[id], &peer{}).addresses.Named() }
+	n.cfg.Needs = func(uint64) bool { return false } // only warnings depend on it
+	n.Contacts = transport.NewContacts(&n.cfg, n)
 	return n
 }
 
 func (n *network) Received(from uint64) uint64 { return n.received[from] }
 func (n *network) Warn(string, ...any)         {}
 func (n *network) ReleaseMemory()              {}
+func (n *network) Retry(uint64)                {}
+func (n *network) Now() time.Time              { return time.Unix(0, n.clock.now()) }
+func (n *network) Redial(r wire.Route)         { n.hangUp(r.Host, transport.ErrMoved) }
+
+func (n *network) Verify() {
+	var open []*wire.Greeting
+	for _, in := range n.incoming {
+		open = append(open, in.greeting)
+	}
+	n.Reconsider(open)
+}
 
 func (n *network) dial(address string) *network {
 	if to := n.hostAt(address); to != nil {
@@ -60,73 +96,57 @@ func (n *network) dial(address string) *network {
 	return nil
 }
 
-// peer replaces the peers of both lanes to a host. Greetings take no time.
-type peer struct {
-	addresses transport.Addresses
-	link      *link // nil if there is no connection
-	// failing: no attempt to connect has worked since the tick failingSince.
-	failing      bool
-	failingSince int
-}
-
-// link is a connection.
-type link struct {
-	to      *network
-	address string
-	from    *wire.Remote // the sender, as the receiver sees it
-	there   *wire.Remote // the receiver, as the sender sees it
-	closed  bool
-}
-
-// Locate ends a connection whose address has changed, unless a directory id shows that it leads to the right host.
-func (n *network) Locate(id uint64, change func(*transport.Addresses) bool) {
-	if id == n.cfg.Greeter.Self.ID {
-		return
-	}
-	p := n.peers[id]
-	if p == nil {
-		p = &peer{}
-		n.peers[id] = p
-	}
-	if change(&p.addresses) && p.link != nil && n.cfg.Greeter.DirOf(id) == "" {
-		n.lost(id)
+// hangUp ends the connection to a host, if there is one.
+func (n *network) hangUp(id uint64, why error) {
+	if p := n.peers[id]; p != nil && p.link != nil {
+		p.link = nil
+		p.out.Disconnected(why)
+		n.cfg.Events.Lost(id)
 	}
 }
 
-func (n *network) Reach(named map[uint64]string, current bool) {
-	for id, address := range named {
-		n.Locate(id, func(a *transport.Addresses) bool { return a.Name(address, current) })
+// endIncoming ends the connections from other hosts whose greetings match.
+func (n *network) endIncoming(matches func(*wire.Greeting) bool) {
+	for i, in := range slices.Backward(n.incoming) {
+		if matches(in.greeting) {
+			n.incoming = slices.Delete(n.incoming, i, i+1)
+			in.ended()
+		}
 	}
 }
 
 // disconnect ends the connections with a host in both directions.
 func (n *network) disconnect(id uint64) {
-	n.greetings = slices.DeleteFunc(n.greetings, func(g *wire.Greeting) bool { return g.From == id })
-	n.lost(id)
+	n.endIncoming(func(g *wire.Greeting) bool { return g.From == id })
+	n.hangUp(id, errReset)
 }
 
-// lost tells the engines that frames to another host may be lost.
-func (n *network) lost(to uint64) {
-	if p := n.peers[to]; p != nil {
-		p.link = nil
+// reject lets the next attempt to connect to a host fail at once.
+func (n *network) reject(id uint64) {
+	if p := n.peers[id]; p != nil && p.link == nil {
+		p.out.NotReached(p.out.Next(), errRejected)
 	}
-	n.cfg.Events.Lost(to)
 }
 
 // Send connects if necessary, and keeps the frames for the result of Host.Step.
 func (n *network) Send(to wire.Route, frames []byte) (empty []byte) {
 	p := n.peers[to.Host]
 	if p == nil {
-		return frames[:0]
-	}
-	if l := p.link; l != nil && (l.closed || n.dial(l.address) != l.to) {
-		n.lost(to.Host)
-	}
-	if p.link == nil {
-		if connected := n.openLink(to.Host); !connected {
-			n.lost(to.Host)
+		if !n.Knows(to.Host) {
 			return frames[:0]
 		}
+		p = &peer{out: n.Outgoing(wire.Route{Host: to.Host, Lane: wire.LaneControl})}
+		n.peers[to.Host] = p
+	}
+	if l := p.link; l != nil && (l.closed || n.dial(l.address) != l.to) {
+		n.hangUp(to.Host, errReset)
+	}
+	if p.link == nil {
+		n.connect(to.Host, p)
+	}
+	if p.link == nil {
+		n.cfg.Events.Lost(to.Host)
+		return frames[:0]
 	}
 	if n.version == Later {
 		frames = wire.AppendNumbers(frames, wire.Target{}, wire.LastFrameKind+1, wire.Numbers{})
@@ -136,86 +156,41 @@ func (n *network) Send(to wire.Route, frames []byte) (empty []byte) {
 	return frames[:0]
 }
 
-// openLink tries the next address of a known peer, and records whether it works.
-func (n *network) openLink(id uint64) (connected bool) {
-	p := n.peers[id]
-	address, claimed := p.addresses.Next()
-	p.link = n.connect(id, address, claimed)
-	if p.link == nil {
-		p.addresses.Failed(address)
-		if !p.failing {
-			p.failing, p.failingSince = true, n.clock.ticks
-		}
-		return false
-	}
-	p.addresses.Worked(address)
-	p.failing = false
-	return true
-}
-
-// contact reports a host that answers nothing. As on a real network, that takes a while to show.
-func (n *network) contact(id uint64) belonging.Contact {
-	p := n.peers[id]
-	if p != nil && p.failing && n.clock.ticks >= p.failingSince+2*engine.ElectionTicks {
-		return belonging.Contact{Trouble: "nothing answers there", Cause: base.CauseUnreachable}
-	}
-	return belonging.Contact{Connected: p != nil && p.link != nil}
-}
-
-func (n *network) connect(id uint64, address string, claimed bool) *link {
+// connect makes one attempt. If nothing answers, the attempt goes on until the next one, or gives way at once.
+func (n *network) connect(id uint64, p *peer) {
+	address := p.out.Next()
 	to := n.dial(address)
 	if to == nil {
-		return nil
+		if p.out.HasSeveral() {
+			p.out.NotReached(address, transport.ErrSlow)
+		}
+		return
 	}
 	g := n.cfg.Greeter.Greet(id, wire.Greeting{Purpose: wire.PurposeFrames, Lane: wire.LaneControl, Dialed: address})
 	answer := to.accept(g)
-	wentBack := n.cfg.Greeter.CheckAnswer(id, &answer, address)
-	if err := transport.Refusal(id, address, &answer); err != nil {
-		_ = n.cfg.Events.DialFailed(id, address, &answer, err) // contact shows no causes
-		return nil
+	if refusal, err := transport.Judge(n.cfg.Greeter, id, address, answer); err != nil {
+		p.out.NotAccepted(address, refusal, err)
+		return
 	}
-	if wentBack != nil {
-		_ = n.cfg.Events.DialFailed(id, address, nil, wentBack)
-		return nil
-	}
-	there := n.cfg.Greeter.Answerer(id, &answer)
-	there.Claimed = claimed
-	n.cfg.Events.Dialed(there)
-	to.greetings = slices.DeleteFunc(to.greetings, func(old *wire.Greeting) bool { return old.From == g.From && old.DirID == g.DirID })
-	to.greetings = append(to.greetings, g)
-	return &link{to: to, address: address, from: to.cfg.Greeter.Sender(g), there: there, closed: !transport.Reconfirm(n.cfg.Greeter, there)}
-}
-
-func (n *network) Verify() {
-	for _, id := range slices.Sorted(maps.Keys(n.peers)) {
-		if l := n.peers[id].link; l != nil && !transport.Reconfirm(n.cfg.Greeter, l.there) {
-			l.closed = true
+	l := &link{to: to, address: address, from: to.cfg.Greeter.Sender(g)}
+	p.link = l
+	p.out.Connected(address, answer)
+	n.clock.after(transport.SettledAfter, func() {
+		if p.link == l {
+			p.out.CompareAddress()
 		}
-	}
-	for _, g := range n.greetings {
-		n.cfg.Recheck(g, n)
-	}
+	})
 }
 
-func (n *network) accept(g *wire.Greeting) wire.Answer {
-	answer, mistaken := n.cfg.Greeter.Answer(g)
-	if n.cfg.Greeter.MustAskBack(g) {
-		if reply := n.ask(g.Address); reply != nil {
-			_ = n.cfg.Greeter.CheckAnswer(g.From, reply, g.Address) // the greeter tells the host
-		}
+// accept answers a greeting.
+func (n *network) accept(g *wire.Greeting) *wire.Answer {
+	answer, sent := n.Answer(g, n.ask)
+	sent()
+	if answer.Refused == "" && g.Purpose == wire.PurposeFrames {
+		n.endIncoming(func(former *wire.Greeting) bool { return transport.SourceOf(former) == transport.SourceOf(g) })
+		n.incoming = append(n.incoming, incoming{greeting: g, ended: n.Accepted(g)})
 	}
-	if answer.Refused != "" {
-		n.cfg.Events.Refusing(g, &answer, mistaken)
-	} else {
-		n.cfg.Accepted(g, n)
-	}
-	return answer
-}
-
-func (n *network) Announce(g *wire.Greeting) {
-	if p := n.peers[g.From]; p != nil {
-		p.addresses.Announce(g.Address)
-	}
+	return &answer
 }
 
 func (n *network) receive(link *link, b []byte) error {
@@ -242,13 +217,17 @@ func (n *network) receive(link *link, b []byte) error {
 	}
 }
 
-// Identify asks at once. The result arrives with the next tick, and may be out of date by then.
 func (n *network) Identify(address string) {
-	there := belonging.Identity{Trouble: "nothing answers there"}
+	n.Probe(address, func(there belonging.Identity) { n.cfg.Events.Identified(address, there) })
+}
+
+// Probe asks at once. The result arrives with the next tick, and may be out of date by then.
+func (n *network) Probe(address string, result func(belonging.Identity)) {
+	there := transport.NoIdentity(errRejected)
 	if answer := n.ask(address); answer != nil {
 		there = transport.IdentityOf(answer, nil)
 	}
-	n.clock.later(func() { n.cfg.Events.Identified(address, there) })
+	n.clock.later(func() { result(there) })
 }
 
 // ask returns the answer to a greeting with wire.PurposeIdentify, or nil.
@@ -257,6 +236,5 @@ func (n *network) ask(address string) *wire.Answer {
 	if to == nil {
 		return nil
 	}
-	answer, _ := to.cfg.Greeter.Answer(n.cfg.Greeter.Greet(0, wire.Greeting{Purpose: wire.PurposeIdentify}))
-	return &answer
+	return to.accept(n.cfg.Greeter.Greet(0, wire.Greeting{Purpose: wire.PurposeIdentify, Dialed: address}))
 }

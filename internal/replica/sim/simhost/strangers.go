@@ -19,6 +19,7 @@ func (m *Member) Disturb(from uint64, withID bool) error {
 	if h.network.accept(hello).Refused != "" {
 		return nil
 	}
+	defer h.network.endIncoming(func(g *wire.Greeting) bool { return g == hello })
 	if g.MayFetch(h.network.cfg.Greeter.Sender(hello), cluster) {
 		return errors.New("a stranger may fetch its snapshots")
 	}
@@ -45,6 +46,7 @@ func (m *Member) Pose(id uint64, address string) error {
 	if h.network.accept(hello).Refused != "" {
 		return nil
 	}
+	defer h.network.endIncoming(func(g *wire.Greeting) bool { return g == hello })
 	to := wire.Target{Group: m.group.ID(), Cluster: m.group.Summary().Cluster}
 	return h.Receive(&link{from: h.network.cfg.Greeter.Sender(hello)}, wire.AppendNumbers(nil, to, wire.FrameAddMe, wire.Numbers{}))
 }
