@@ -8,6 +8,7 @@ type Addresses struct {
 	// an old address. So after a failure, the others are tried.
 	list   []string
 	worked string // the address of the last connection that succeeded
+	latest string // the one that a Config or a log has named last
 	// claimed: the addresses are from greetings. Any host can claim any id there.
 	claimed bool
 	// announced is from the last greeting with the stored directory id. It takes turns with the list,
@@ -43,7 +44,7 @@ func (a *Addresses) Name(address string, current bool) (changed bool) {
 		return false
 	}
 	changed = !slices.Contains(a.list, address)
-	a.list = putFirst(a.list, address)
+	a.list, a.latest = putFirst(a.list, address), address
 	if len(a.list) > maxAddresses {
 		if a.list[maxAddresses] == a.worked {
 			a.list[maxAddresses-1] = a.worked

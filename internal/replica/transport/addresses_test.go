@@ -25,7 +25,7 @@ func TestHostAddressFromGreetingCountsLeast(t *testing.T) {
 	require.True(t, a.Claim("stranger:1"))
 	require.True(t, a.Name("member:1", false))
 	require.False(t, a.Claim("stranger:1"))
-	require.Equal(t, Addresses{list: []string{"member:1"}}, a)
+	require.Equal(t, Addresses{list: []string{"member:1"}, latest: "member:1"}, a)
 }
 
 func TestHostAddressFromEarlierGreetingIsKept(t *testing.T) {

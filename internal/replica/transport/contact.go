@@ -41,6 +41,8 @@ type contact struct {
 	outage   outage
 	noBulk   string // belonging.Contact.NoBulk
 	unlisted string // the last address at which the host has answered, while the known one failed
+	// compared: the listed address was asked during the present connection. probing: its answer is awaited.
+	compared, probing bool
 	// there holds, for each lane, the host that has answered its last greeting, or nil.
 	there [wire.Lanes]*wire.Remote
 	// calls counts the open connections from the other host. greeted is set if one has begun since
@@ -143,6 +145,7 @@ func (c *contact) connected(address string, answer *wire.Answer) {
 	c.answer = answer
 	c.outage = outage{}
 	c.broke = false
+	c.compared = false
 	c.mu.Unlock()
 	if len(ended.warned) > 0 {
 		c.cfg.Logger.Info("a member is reachable again", "peer", c.id, "address", address, "after", c.network.Now().Sub(ended.since).Round(time.Millisecond))
@@ -260,24 +263,35 @@ func (c *contact) describe() belonging.Contact {
 	return belonging.Contact{Trouble: strings.Join(all, "; "), Cause: codeOfAll(o.causes)}
 }
 
-// compareAddress warns if the connection leads to an address that only the other host has named.
-func (c *contact) compareAddress() {
+// compareAddress warns if the connection leads to an address that only the other host has named, and asks at the
+// listed one. It reports whether it must be called again, because a listed address may be down only for a while.
+func (c *contact) compareAddress() (again bool) {
 	c.mu.Lock()
-	address, named := c.address, c.addresses.list[0]
+	address, named := c.address, c.addresses.latest
 	unknown := !c.addresses.claimed && address == c.addresses.announced && !slices.Contains(c.addresses.list, address)
+	first := !c.compared
+	probes := unknown && !c.probing && (first || c.unlisted == address)
+	if probes {
+		c.compared, c.probing = true, true
+	}
 	c.mu.Unlock()
-	if unknown {
+	if !probes {
+		return unknown
+	}
+	if first {
 		c.cfg.Logger.Warn("a member responds at an address other than its registered one, so new members may not reach "+
 			"that member: if the member has moved, call Move to update its address",
 			"peer", c.id, "address", address, "known", named)
-		c.network.Probe(named, func(there belonging.Identity) {
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			if there.ID != c.id { // otherwise the two are only different names
-				c.unlisted = address
-			}
-		})
 	}
+	c.network.Probe(named, func(there belonging.Identity) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.probing, c.unlisted = false, address
+		if there.ID == c.id { // the two are only different names
+			c.unlisted = ""
+		}
+	})
+	return true
 }
 
 // called is called when the other host has connected. Call the result when that connection has ended.

@@ -106,9 +106,6 @@ func (o *Outgoing) Disconnected(err error) {
 	}
 }
 
-// CompareAddress is called when the connection has lasted for SettledAfter.
-func (o *Outgoing) CompareAddress() {
-	if o.reports() {
-		o.contact.compareAddress()
-	}
-}
+// CompareAddress is called when the connection has lasted for SettledAfter, and then at that interval until it
+// returns false.
+func (o *Outgoing) CompareAddress() (again bool) { return o.reports() && o.contact.compareAddress() }

@@ -175,9 +175,16 @@ func (n *network) connect(id uint64, p *peer) {
 	l := &link{to: to, address: address, from: to.cfg.Greeter.Sender(g)}
 	p.link = l
 	p.out.Connected(address, answer)
+	n.compareLater(p, l)
+}
+
+func (n *network) compareLater(p *peer, l *link) {
 	n.clock.after(transport.SettledAfter, func() {
-		if p.link == l {
-			p.out.CompareAddress()
+		if p.link != l {
+			return
+		}
+		if again := p.out.CompareAddress(); again {
+			n.compareLater(p, l)
 		}
 	})
 }
