@@ -32,6 +32,14 @@ var tableLosses = []Mutant{
 		New:      "answers := len(e.order) > 0 && e.order[0].members.Addresses[f.From] == f.Remote.Address && f.Known &&",
 	},
 	{
+		Number: "701b", Name: "announced-address-is-not-audited", File: "internal/replica/transport/outgoing.go",
+		Change:   "A host ignores the extents of a member once it has connected to that one at an address that no log lists.",
+		Expected: rules(OneHistory),
+		Old:      "there.Claimed = o.claimed",
+		New: `there.Claimed = o.claimed
+			if address == c.addresses.announced && address != c.addresses.list[0] { there.Run = "" }`,
+	},
+	{
 		Number: "210d", Name: "extent-beyond-the-sync", File: "internal/replica/engine/extents.go",
 		Change:   "A host tells of more than it has synced, so a crash looks like an older copy.",
 		Expected: rules(Recovery),

@@ -45,6 +45,8 @@ func (r *machineRun) performEvent(e machineEvent) {
 		r.takeImage(h, e.length)
 	case eventRevert:
 		r.revert(h, e.other, e.length)
+	case eventAlias, faultName:
+		r.performAlias(h, e)
 	case eventUpgrade:
 		r.upgrade(h, e.length)
 	case eventCut:

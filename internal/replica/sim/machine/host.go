@@ -23,7 +23,8 @@ type machineHost struct {
 	single  bool
 	lives   uint64
 	startAt int
-	port    int // the port that the host names in its greetings
+	port    int  // the port that the host names in its greetings
+	aliased bool // it names its alias there (aliases.go)
 	version simhost.Version
 	// wiped: the host has lost its disk, and runs with an empty one.
 	wiped     bool
@@ -119,7 +120,7 @@ func (r *machineRun) start(h *machineHost) {
 
 func (r *machineRun) hostOptions(h *machineHost) simhost.Options {
 	o := simhost.Options{
-		ID: h.id, DirID: fmt.Sprintf("%s-%d-%d", r.name, h.id, h.lives), Address: r.address(h.id, h.port), Version: h.version,
+		ID: h.id, DirID: fmt.Sprintf("%s-%d-%d", r.name, h.id, h.lives), Address: r.ownAddress(h), Version: h.version,
 		Run: fmt.Sprint(h.lives), Program: h.lives, Priority: r.plan.priorityOf(h.id),
 		FS: h.fs, Many: !h.single, Workers: r.plan.workers(), Rests: r.plan.rests, Neighbour: &h.neighbour,
 		SlowReads: r.plan.slowReads, MostTaken: r.plan.mostTaken,

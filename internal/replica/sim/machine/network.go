@@ -25,7 +25,7 @@ func (r *machineRun) reach(h *machineHost, address string) *machineHost {
 	if r.resolve != nil {
 		return r.resolve(h, address)
 	}
-	name, rest, _ := strings.Cut(address, "-")
+	name, rest, _ := strings.Cut(strings.TrimPrefix(address, aliasPrefix), "-")
 	number, _, _ := strings.Cut(rest, ":")
 	id, _ := strconv.ParseUint(number, 10, 64) // 0 for the address of a stranger
 	site := r
@@ -41,7 +41,7 @@ func (r *machineRun) reach(h *machineHost, address string) *machineHost {
 	if site == r && r.isCut(h.id, id) {
 		return nil
 	}
-	if to := site.host(id); to != nil && to.isUp() && portOf(address) >= to.port {
+	if to := site.host(id); to != nil && to.isUp() && portOf(address) >= to.port && to.hasName(address) {
 		return to
 	}
 	return nil

@@ -104,6 +104,7 @@ func newPlan(seed uint64) *machinePlan {
 	defer p.addReturns()
 	defer p.unname()
 	defer p.addLasting()
+	defer p.addAliases()
 	defer p.addImages()
 	defer p.addPrograms()
 	if p.noise(20)%25 == 0 {
@@ -400,7 +401,7 @@ func parsePlan(text string) (*machinePlan, error) {
 			return nil, fmt.Errorf("rafttest: Machine.Schedule has the invalid line %q (copy the schedule unchanged from a failure): %w",
 				line, err)
 		}
-		if known := slices.Concat(eventKinds, programKinds, imageKinds, rotKinds, nameKinds, volumeKinds, lastingKinds, trialKinds); !slices.Contains(known, e.what) {
+		if known := slices.Concat(eventKinds, programKinds, imageKinds, aliasKinds, rotKinds, nameKinds, volumeKinds, lastingKinds, trialKinds); !slices.Contains(known, e.what) {
 			return nil, fmt.Errorf("rafttest: Machine.Schedule has the unknown event %q (copy the schedule unchanged from a failure); the known events are %v", e.what, known)
 		}
 		p.events = append(p.events, e)

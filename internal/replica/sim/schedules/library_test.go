@@ -82,6 +82,16 @@ var ofLibrary = []saved{
 2208 revert 3 1 5`,
 	},
 	{
+		name:   "the warning about a listed address ends when that answers again",
+		undo:   replace("internal/replica/transport/contact.go", `(first || c.unlisted == address)`, `first`),
+		breaks: mutants.NoFalseAlarm,
+		schedule: `seed 268, 3 members, snapshots after 3130 bytes, idle groups rest, beside another cluster
+3414 alias 3 0 0
+3414 kill 3 0 5
+4038 name-down 3 0 1644
+4675 read 2 3 30`,
+	},
+	{
 		name:   "a stranger does not displace the address of a founder",
 		undo:   replace("internal/replica/transport/addresses.go", `others[:min(len(others), maxAddresses-1)]`, `others[:0]`),
 		breaks: mutants.Recovery,
