@@ -1,9 +1,11 @@
 package belonging
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/replica/membership"
 	"github.com/raft/raft/raftpb"
@@ -17,10 +19,31 @@ func TestMembershipsDifferByEachField(t *testing.T) {
 		{Stays: map[uint64]uint64{1: 10}},
 		{Candidates: map[uint64]uint64{1: 0}},
 		{Voteless: map[uint64]bool{1: true}},
+		{Dirs: dirsOf(1)},
 	} {
 		assert.True(t, m.Equal(new(m)), "%+v", m)
 		assert.False(t, m.Equal(&membership.Membership{}), "%+v", m)
 	}
+}
+
+// The directory of a host that returns is known already, so its registration changes no exported field.
+func TestMembershipsDifferByARepeatedRegistration(t *testing.T) {
+	before := &membership.Membership{
+		Conf:      &raftpb.ConfState{Voters: []uint64{1}, Learners: []uint64{2}},
+		Addresses: listOf(1, 2), Candidates: map[uint64]uint64{2: 0}, Dirs: dirsOf(2),
+	}
+	for want, details := range map[bool]membership.ChangeDetails{true: {}, false: {Dirs: dirsOf(2)}} {
+		after, err := before.After(membership.Change(raftpb.ConfChangeUpdateNode, 2, details), before.Conf, 10)
+		require.NoError(t, err)
+		assert.Equal(t, want, before.Equal(after), "%+v", details)
+	}
+}
+
+func TestLongAddressFitsOnlyIfItIsLoggedAlready(t *testing.T) {
+	long := strings.Repeat("a", membership.MaxAddress+1)
+	m := &membership.Membership{Addresses: map[uint64]string{1: long}}
+	assert.True(t, m.Fits(long), "a successor may take it")
+	assert.False(t, m.Fits(long+"b"))
 }
 
 func TestOnlyASuccessorMayTakeTheAddressOfAMember(t *testing.T) {
