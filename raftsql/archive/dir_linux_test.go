@@ -44,9 +44,16 @@ func TestPowerFailureLeavesStoredObjects(t *testing.T) {
 	}
 }
 
+func TestPowerFailureLeavesInitializedArchive(t *testing.T) {
+	syncs.EachFailure(t, func(t *testing.T, d *syncs.Disk) {
+		d.Write(markerName, "", func(string) error { return Init(d.Root) })
+		require.GreaterOrEqual(t, d.Syncs, 2, "one for the marker, and one for its name")
+	})
+}
+
 func TestLargeObjectIsSyncedInPieces(t *testing.T) {
 	syncs.EachFailure(t, func(t *testing.T, d *syncs.Disk) {
 		put(d, "", "x", strings.Repeat("x", 8<<20+1))
-		require.GreaterOrEqual(t, d.Syncs, 4, "two for directories, and one for each piece")
+		require.GreaterOrEqual(t, d.Syncs, 6, "two for Init, two for directories, and one for each piece")
 	})
 }

@@ -62,6 +62,15 @@ func TestSyncs(t *testing.T) {
 			},
 			Steps: made + received + received + "rename a/s/*.snap.part, sync directory a/s",
 		},
+		"a snapshot is marked as good": {
+			Prepare: func(t *testing.T, files *memfs.FS) func() error {
+				d := DirAt(files, "a/s", 7)
+				_, err := d.Save(info, writeBody([]byte("state")))
+				require.NoError(t, err)
+				return func() error { return d.MarkGood(info) }
+			},
+			Steps: "sync directory a/s",
+		},
 		"a spool is written in pieces": {
 			Prepare: func(t *testing.T, files *memfs.FS) func() error {
 				s, err := DirAt(files, "a/s", 7).NewSpool()

@@ -38,6 +38,19 @@ func TestNoVersionIsGivenOutDuringRestore(t *testing.T) {
 	require.NoError(t, err)
 }
 
+func TestStartAfterCloseReplaysNothing(t *testing.T) {
+	m := openMachine(t)
+	m.store.Accept()
+	require.NoError(t, m.Commit(5))
+	require.NoError(t, (&Engine{machine: m}).CloseFiles())
+
+	next := &Machine{disk: m.disk}
+	defer next.Close()
+	applied, err := next.Applied()
+	require.NoError(t, err)
+	require.EqualValues(t, 5, applied)
+}
+
 // replica makes a checkpoint after each 1/256 of the pinned size in the log. If checkpoints were larger than that, the
 // time of a restore would grow with the square of its size.
 func TestPinnedSizeCoversTheCheckpointOfAnIncompleteChange(t *testing.T) {
