@@ -118,3 +118,27 @@ func TestHugeIndexLetsExtentsIncludeOtherGroups(t *testing.T) {
 	fs.extents += 1 << 20
 	require.True(t, fs.near(own, 1, firstFrame+2*maxExtent))
 }
+
+func TestGroupReadsOnlyItsOwnEntriesFromASharedExtent(t *testing.T) {
+	log, err := Open(t.TempDir(), Options{Synchronous: true, FileSize: 64 << 10, Logger: slog.New(slog.DiscardHandler)})
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = log.Close() })
+	log.files.extents += manyExtents
+	for index := uint64(1); index <= 2; index++ {
+		for _, id := range []uint64{1, 2} {
+			var b Batch
+			require.NoError(t, b.Save(log.Group(id), nil, []*raftpb.Entry{{Index: index, Term: 1, Data: []byte{byte(id)}}}, nil))
+			require.NoError(t, log.Write(&b))
+		}
+	}
+	// Entry 2 of group 1 lies between the entries of group 2.
+	group := log.Group(2)
+	require.Len(t, group.index.spans[0].extents, 1)
+	group.ReleaseMemory()
+	entries, err := group.Entries(1, 3, 1<<10)
+	require.NoError(t, err)
+	require.Len(t, entries, 2)
+	for _, e := range entries {
+		require.Equal(t, []byte{2}, e.Data, "entry %d", e.Index)
+	}
+}

@@ -79,6 +79,27 @@ func TestMalformedBackupIsRefused(t *testing.T) {
 	}
 }
 
+// Such a backup must pass neither as a raw snapshot, nor as one of the other kind.
+func TestBackupWithOneWrongByteInItsMagicIsRefused(t *testing.T) {
+	for _, diverged := range []bool{false, true} {
+		var backup bytes.Buffer
+		require.NoError(t, WriteBackup(&backup, Backup{Index: 7, Diverged: diverged}, writeBody([]byte("state"))))
+		for at, right := range backup.Bytes()[:len(backupMagic)] {
+			for _, b := range []byte{backupMagic[at], divergedMagic[at], 'x'} {
+				input := bytes.Clone(backup.Bytes())
+				input[at] = b
+				about, err := ReadBackupOrRaw(io.Discard, bytes.NewReader(input))
+				if b == right {
+					require.NoError(t, err)
+					require.Equal(t, diverged, about.Diverged)
+				} else {
+					require.ErrorIs(t, err, ErrBackupDamaged, "%q", input[:len(backupMagic)])
+				}
+			}
+		}
+	}
+}
+
 func TestBackupWithAnUnreadableHeaderIsNotWritten(t *testing.T) {
 	require.ErrorContains(t, WriteBackup(io.Discard, Backup{Cluster: strings.Repeat("x", maxHeader)}, writeBody(nil)), "header")
 }
