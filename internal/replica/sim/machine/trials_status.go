@@ -131,6 +131,9 @@ func (r *machineRun) checkAlarmsEnd() {
 			r.failIn(alarmed.group, simrule.NoFalseAlarm, "%d ticks after all faults have ended, the status of %v still has an alarm: %s",
 				alarmSteps/stepsPerTick, alarmed, alarm(alarmed.sim.Status()))
 		}
+		if slices.Contains(alarmed.sim.Status().WarningCauses, base.CauseMoved) {
+			r.repeatLostMove(alarmed.group)
+		}
 		for range 5 * stepsPerTick {
 			r.step()
 		}

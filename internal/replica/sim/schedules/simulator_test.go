@@ -60,6 +60,14 @@ var ofSimulator = []saved{
 498 read 1 3 8`,
 	},
 	{
+		name:   "the operator repeats a move that was lost, on the advice of the status",
+		undo:   replace("internal/replica/sim/machine/trials_status.go", `r.repeatLostMove(alarmed.group)`, ``),
+		breaks: mutants.NoFalseAlarm,
+		schedule: `seed 1150, 3 members, snapshots after 1379 bytes, idle groups rest
+2896 move 3 3 79
+6353 do 2 106 1000000 # {Number:1380879934}`,
+	},
+	{
 		name:   "a removed member knows only a former address",
 		undo:   replace("internal/replica/sim/machine/group.go", `portOf(address) >= r.host(id).port`, `portOf(address) >= 0*r.host(id).port`),
 		breaks: mutants.Recovery,
