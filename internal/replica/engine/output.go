@@ -203,6 +203,9 @@ type View struct {
 	Members *membership.Membership
 }
 
+// IsLedByOther reports whether a leader is known, and is another member.
+func (v View) IsLedByOther(self uint64) bool { return v.Lead != self && v.Lead != 0 }
+
 // Leadership is a period in which this member leads, and the state is not replaced by a backup.
 type Leadership struct {
 	Term uint64

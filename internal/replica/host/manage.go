@@ -65,13 +65,7 @@ func (m *Member) requireKnown(ctx context.Context, known func() bool) error {
 // Remove implements replica.Member.Remove.
 func (m *Member) Remove(ctx context.Context, id uint64, force bool) error {
 	err := m.change(ctx, raftpb.ConfChangeRemoveNode, id, membership.ChangeDetails{}, force)
-	if id == m.host.cfg.ID && errors.Is(err, base.ErrRemoved) {
-		err = nil // ErrRemoved means that this member is removed, as requested
-	}
-	if err != nil && !errors.Is(err, engine.RefusedSpent) { // that refusal also says that the member is gone
-		return err
-	}
-	return cmp.Or(m.settle(ctx, force), err)
+	return m.complete(ctx, &kernel.Change{Removes: id}, err, force, nil)
 }
 
 // Move implements replica.Member.Move.
@@ -81,10 +75,31 @@ func (m *Member) Move(ctx context.Context, id uint64, address string) error {
 		return err
 	}
 	details := membership.ChangeDetails{Addresses: map[uint64]string{id: address}, Moved: id}
-	if err := m.change(ctx, raftpb.ConfChangeUpdateNode, id, details, false); err != nil {
-		return err
+	err = m.change(ctx, raftpb.ConfChangeUpdateNode, id, details, false)
+	return m.complete(ctx, &kernel.Change{}, err, false, nil)
+}
+
+// complete takes the steps that follow the proposal of a change, whose result is err. `await` is needed only if the
+// change adds a member. It waits until the channel is closed, or less.
+func (m *Member) complete(ctx context.Context, c *kernel.Change, err error, force bool, await func(changed <-chan struct{}) error) error {
+	c.Self = m.host.cfg.ID
+	for {
+		v, changed := m.now()
+		switch step, outcome := c.Advance(err, v.Members); step {
+		case kernel.ChangeOver:
+			return outcome
+		case kernel.AwaitMembers:
+			err = await(changed)
+		case kernel.CatchUp:
+			err = m.catchUp(ctx)
+		case kernel.RemoveFormer:
+			err = m.change(ctx, raftpb.ConfChangeRemoveNode, c.Former, membership.ChangeDetails{}, force)
+		case kernel.AskIfSettled:
+			err = kernel.LeaderHasSettled(m.survey(ctx, &engine.Survey{OfLeader: true}))
+		case kernel.Settle:
+			err = m.settle(ctx, force)
+		}
 	}
-	return m.settle(ctx, false)
 }
 
 // Lead implements replica.Member.Lead.
@@ -165,43 +180,24 @@ func (m *Member) add(ctx context.Context, id uint64, address string, former uint
 	}
 	earlier := m.newcomerMark(ctx, id).index
 	w := watchdog{member: m, need: needsLog, operator: true, other: id, mayBeDown: true}
-	for current := false; ; {
-		v, changed := m.now()
-		_, known := v.Members.Addresses[id]
-		_, spent := v.Members.Removed[id]
-		switch otherRole := known && v.Members.NonVoter(id) != nonVoter; {
-		case spent && current:
-			return base.NoEffect(engine.RefusedSpent)
-		case otherRole && current:
-			return base.UnknownOutcome(fmt.Errorf("a concurrent call changed the role (voter or non-voter) of member %d", id))
-		case spent || otherRole: // the view may lack the change of this call
-			if err := m.catchUp(ctx); err != nil {
-				return base.UnknownOutcome(err)
-			}
-			current = true
-			continue
-		case known && !v.Members.Adding(id) && v.Members.Addresses[former] != "":
-			return m.Remove(ctx, former, how.Force)
-		case known && !v.Members.Adding(id) && m.isSettled(ctx):
-			return nil
-		case known && !v.Members.Adding(id):
-			return m.settle(ctx, how.Force)
-		}
+	await := func(changed <-chan struct{}) error {
 		if err := m.checkNewcomer(ctx, id, earlier); err != nil {
-			return base.UnknownOutcome(fmt.Errorf("member %d at %s %w", id, address, err))
+			return fmt.Errorf("member %d at %s %w", id, address, err)
 		}
 		select {
 		case <-changed:
 		case <-m.pulse.Next():
 			if err := w.check(ctx); err != nil {
-				return base.UnknownOutcome(fmt.Errorf("member %d at %s has not caught up yet: %w", id, address, err))
+				return fmt.Errorf("member %d at %s has not caught up yet: %w", id, address, err)
 			}
 		case <-ctx.Done():
-			return base.UnknownOutcome(fmt.Errorf("member %d at %s has not caught up yet%s: %w", id, address, m.obstacle(id), m.whyEnded(ctx)))
+			return fmt.Errorf("member %d at %s has not caught up yet%s: %w", id, address, m.obstacle(id), m.whyEnded(ctx))
 		case <-m.ended:
-			return base.UnknownOutcome(m.err)
+			return m.err
 		}
+		return nil
 	}
+	return m.complete(ctx, &kernel.Change{Adds: id, Former: former, NonVoter: nonVoter}, nil, how.Force, await)
 }
 
 // beginAdding proposes the first change of add, unless the member has its role or is getting it. It returns that role.
@@ -317,8 +313,7 @@ func (m *Member) isForeignCandidate(id uint64) bool {
 
 // catchUp waits until this member has applied all earlier changes of the members.
 func (m *Member) catchUp(ctx context.Context) error {
-	read := &engine.Call{Kind: engine.CallRead, Managing: true, Done: make(chan struct{}, 1)}
-	if err := m.outcome(ctx, read); err != nil {
+	if err := m.outcome(ctx, engine.NewCatchUp()); err != nil {
 		return err
 	}
 	// The read has ended, but m.view may still lack the latest change. The worker updates m.view

@@ -4,19 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/kernel"
 	"github.com/raft/raft/internal/sys/notify"
 )
 
 // forcedTicks is how long a forced change waits for a majority, which it may have destroyed.
 const forcedTicks = 3 * engine.ElectionTicks
 
-// settle waits until a majority of the voters has stored that the changes so far are committed. Until then,
-// an election may need the former voters.
+// settle takes the step kernel.Settle.
 func (m *Member) settle(ctx context.Context, forced bool) error {
 	if forced {
 		var cancel context.CancelFunc
@@ -35,11 +34,6 @@ func (m *Member) settle(ctx context.Context, forced bool) error {
 	return engine.Unsettled(err)
 }
 
-// isSettled asks the leader, and writes nothing. So a repeated call need not wait for a restore.
-func (m *Member) isSettled(ctx context.Context) bool {
-	return slices.ContainsFunc(m.survey(ctx, &engine.Survey{OfLeader: true}), func(s engine.Status) bool { return s.AppliedSettled })
-}
-
 // settleUnderAnyLeader goes on after a context of Leading has ended, because only the change is bound to that leadership.
 // The caller can no longer cancel such a context, so the wait is as short as that of a forced change.
 func (m *Member) settleUnderAnyLeader(ctx context.Context) error {
@@ -53,21 +47,13 @@ func (m *Member) settleUnderAnyLeader(ctx context.Context) error {
 }
 
 func (m *Member) awaitSettlement(ctx context.Context) error {
-	err := m.commitSettlement(ctx)
-	if errors.Is(err, base.ErrRemoved) {
-		return m.awaitSettledRemoval(ctx)
-	}
-	return err
-}
-
-func (m *Member) commitSettlement(ctx context.Context) error {
 	for {
-		c := engine.NewSettlement(m.host.cfg.ID)
-		if err := m.Do(ctx, c); err != nil {
+		err := m.outcome(ctx, engine.NewSettlement(m.host.cfg.ID))
+		switch kernel.AfterSettlement(err) {
+		case kernel.SettleOver:
 			return err
-		}
-		if !engine.MustSettleAgain(c.Err) {
-			return c.Err
+		case kernel.AwaitRemoval:
+			return m.awaitSettledRemoval(ctx)
 		}
 		if notify.Sleep(ctx, m.host.cfg.Tick) != nil {
 			return m.whyEnded(ctx)
@@ -75,7 +61,6 @@ func (m *Member) commitSettlement(ctx context.Context) error {
 	}
 }
 
-// awaitSettledRemoval is for a removed member, which can propose nothing, and depends on the answers of the voters.
 func (m *Member) awaitSettledRemoval(ctx context.Context) error {
 	w := watchdog{member: m, need: needsAnswer, kind: engine.CallChange, operator: true}
 	settled, report := context.WithCancel(context.Background())

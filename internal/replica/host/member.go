@@ -306,7 +306,7 @@ func (m *Member) resign() {
 	}
 	for {
 		view, changed := m.now()
-		if view.Lead != m.host.cfg.ID && view.Lead != raft.None {
+		if view.IsLedByOther(m.host.cfg.ID) {
 			return
 		}
 		select {

@@ -50,11 +50,8 @@ func (h *Host) fetch(w *kernel.Worker, e engine.FetchSnapshot) {
 			}
 			return conn, answer, nil
 		}
-		r.DropLeftovers()
+		w.BeforeFetch(e)
 		h.shrinkLog()
-		if e.Discard != nil {
-			r.Files().Discard(e.Discard)
-		}
 		info, err := r.Files().Fetch(ctx, e.Info, e.From, dial, h.logger)
 		if err != nil {
 			r.NoteFailedFetch()

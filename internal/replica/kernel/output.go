@@ -140,6 +140,15 @@ func (k *Kernel) saveDirs(w *Worker, dirs map[uint64]string) {
 	w.Event(func(e *engine.Engine) { e.DirsSaved(dirs, err) })
 }
 
+// BeforeFetch deletes the files that a transfer of Driver.Fetch replaces. No other transfer to the group may run.
+func (w *Worker) BeforeFetch(e engine.FetchSnapshot) {
+	r := runner.Of(e.Group)
+	r.DropLeftovers()
+	if e.Discard != nil {
+		r.Files().Discard(e.Discard)
+	}
+}
+
 // Fetched gives the engine the result of Driver.Fetch. `stopped` says that Driver.StopFetches was called meanwhile.
 // size is that of the file as the sender has named it, or 0.
 func (w *Worker) Fetched(e engine.FetchSnapshot, info *base.SnapshotInfo, size int64, err error, stopped bool) {

@@ -148,4 +148,11 @@ var tableLife = []Mutant{
 		Old:      `s.removal != nil && s.removal.settled`,
 		New:      `s.phase == Leaving && s.removal == nil && !s.isPeriodic() || s.removal != nil`,
 	},
+	{
+		Number: "510c", Name: "removal-returns-unsettled", File: "internal/replica/kernel/change.go",
+		Change:   "A call that removes a member returns before a majority has stored the commit.",
+		Expected: rules(Recovery),
+		Old:      "\t}\n\treturn Settle, nil",
+		New:      "\t}\n\treturn ChangeOver, c.refusal",
+	},
 }

@@ -1,11 +1,6 @@
 package machine
 
-import (
-	"errors"
-	"slices"
-
-	"github.com/raft/raft/replica"
-)
+import "slices"
 
 // checkSettled ends a run. It changes the members, and cuts the power of all hosts when that call returns. The leader
 // and the hosts without a vote stay down. The others must know of the change, and elect a leader if they are a majority.
@@ -81,32 +76,30 @@ func (r *machineRun) drawChange(g *machineGroup) machineEvent {
 	return e
 }
 
-// changeAndSettle takes the steps of a call that changes the members. It returns an index that a majority must know to be committed.
+// changeAndSettle performs a whole call that changes the members. It returns an index that a majority must know to be committed.
 func (r *machineRun) changeAndSettle(m *machineMember, e machineEvent) (index uint64, returned bool) {
 	t, sim := &m.group.truth, m.sim
 	r.ask(m, e)
 	c := t.clients[len(t.clients)-1]
+	change := c.call.Complete()
+	var last uint64 // an addition has several entries, and the last one has at least this index
 	r.waitUntil(func() bool {
-		v := sim.View()
-		return m.sim == nil || c.over && !v.Adds && len(v.Outgoing) == 0
-	}, "complete a membership change")
-	if c.err != nil || m.sim == nil {
+		if v := sim.View(); v.Adds || len(v.Outgoing) > 0 {
+			last = v.Index + 1
+		}
+		if !c.over && m.sim != nil {
+			return false
+		}
+		m.host.active = true
+		over, err := change.Advance()
+		returned = over && err == nil
+		return over
+	}, "complete a membership change, and store its commit on a majority")
+	if !returned || c.err != nil {
 		return 0, false
 	}
-	index = t.place(c)
-	if v := sim.View(); v.Members[e.member] != "" {
-		index = v.Index // an addition has several entries
+	if m.group.newest().Members[e.member] == "" {
+		return t.place(c), true
 	}
-	call := sim.Settle()
-	m.host.active = true
-	r.waitUntil(func() bool {
-		done, _, err := call.Done()
-		if errors.Is(err, replica.ErrRemoved) {
-			returned = sim.RemovalIsSettled()
-			return returned
-		}
-		returned = err == nil
-		return done
-	}, "store the commit of a membership change on a majority")
-	return index, returned
+	return max(t.place(c), last), true
 }

@@ -7,9 +7,8 @@ import (
 
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
-	"github.com/raft/raft/internal/replica/membership"
+	"github.com/raft/raft/internal/replica/kernel"
 	"github.com/raft/raft/internal/replica/wire"
-	"github.com/raft/raft/raftpb"
 )
 
 // Tag identifies a proposal.
@@ -26,7 +25,8 @@ type Call struct {
 	// gaveUp, if set, turns the error of an abandoned call of the engine into the outcome.
 	then   func(ended *engine.Call) (*engine.Call, error)
 	gaveUp func(error) error
-	err    error // the outcome, once the call is over
+	steps  *kernel.Change // what follows the proposal of a change, or nil
+	err    error          // the outcome, once the call is over
 }
 
 func (m *Member) begin(c *engine.Call) *Call {
@@ -88,35 +88,6 @@ func (m *Member) ReadStale(now, maxAge time.Duration) bool {
 	return m.err == nil && !m.Damaged() && m.fresh.Within(host.Moment{Steady: now}, maxAge)
 }
 
-// Add begins to add a member. If `former` is not 0, the new member replaces the one with that id.
-func (m *Member) Add(id uint64, address string, former uint64, nonVoter bool) *Call {
-	kind, details := new(membership.Membership).Addition(id, address, former, nonVoter)
-	return m.begin(engine.NewChange(membership.Change(kind, id, details)))
-}
-
-// SetRole begins to demote or promote a member that this one knows.
-func (m *Member) SetRole(id uint64, nonVoter bool) *Call {
-	kind, details := m.view.Members.Addition(id, m.view.Members.Addresses[id], 0, nonVoter)
-	return m.begin(engine.NewChange(membership.Change(kind, id, details)))
-}
-
-// Remove begins to remove a member.
-func (m *Member) Remove(id uint64) *Call {
-	return m.begin(engine.NewChange(membership.Change(raftpb.ConfChangeRemoveNode, id, membership.ChangeDetails{})))
-}
-
-// Move begins to change the address of a member.
-func (m *Member) Move(id uint64, address string) *Call {
-	details := membership.ChangeDetails{Addresses: map[uint64]string{id: address}, Moved: id}
-	return m.begin(engine.NewChange(membership.Change(raftpb.ConfChangeUpdateNode, id, details)))
-}
-
-// Settle begins the last part of each call that changes the members. After ErrRemoved, that call waits for RemovalIsSettled.
-func (m *Member) Settle() *Call { return m.begin(engine.NewSettlement(m.Status().ID)) }
-
-// RemovalIsSettled reports whether this member was removed, and the voters no longer need it.
-func (m *Member) RemovalIsSettled() bool { return m.group.RemovalIsSettled() }
-
 // Lead asks the leader to hand leadership to a member.
 func (m *Member) Lead(id uint64) {
 	m.worker.Event(func(e *engine.Engine) { e.Transfer(m.group, id) })
@@ -137,7 +108,7 @@ func (c *Call) Tags() []Tag { return c.tags }
 
 // Done reports whether the call has ended. If so, it also returns its result or error.
 func (c *Call) Done() (done bool, result any, err error) {
-	if !c.over && c.call.Kind == engine.CallRead && c.member.Damaged() {
+	if !c.over && c.call.Kind == engine.CallRead && !c.call.Managing && c.member.Damaged() {
 		if c.member.err == nil {
 			return false, nil, nil // as in host.Member.See
 		}
@@ -156,7 +127,7 @@ func (c *Call) Done() (done bool, result any, err error) {
 	case engine.CallCommand:
 		return true, c.member.machine.Value(c.call.Result), nil
 	case engine.CallRead:
-		if c.call.Leads.Term == 0 {
+		if c.call.Leads.Term == 0 && !c.call.Managing {
 			c.member.fresh.Note(host.Moment{Steady: c.asked})
 		}
 	}

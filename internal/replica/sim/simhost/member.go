@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
@@ -249,8 +248,7 @@ func (m *Member) Stop() {
 // reports whether it has done so.
 func (m *Member) tickStopping() bool {
 	m.resigning--
-	otherLeads := m.view.Lead != m.host.kernel.ID() && m.view.Lead != raft.None
-	if m.resigning > 0 && !otherLeads {
+	if m.resigning > 0 && !m.view.IsLedByOther(m.host.kernel.ID()) {
 		return false
 	}
 	m.worker.Event(func(e *engine.Engine) { e.Remove(m.group, base.ErrClosed) })
@@ -302,10 +300,13 @@ func (m *Member) Vote() (term, vote uint64) {
 	return hs.GetTerm(), hs.GetVote()
 }
 
-// Wanted returns the snapshot that this member wants to receive, or nil.
+// Wanted begins the transfer of the snapshot that this member wants to receive, and returns that, or nil.
 func (m *Member) Wanted() *Snapshot {
 	w := m.wanted
-	m.wanted = nil
+	if w != nil {
+		m.wanted = nil
+		m.worker.BeforeFetch(*w)
+	}
 	return w
 }
 

@@ -7,9 +7,9 @@ import (
 
 // This file has the calls about a whole state. Each of them makes several calls of the engine.
 
-// afterRead does the same as host.Member.afterRead.
+// afterRead makes a call when the machine has got all commands that were answered.
 func (m *Member) afterRead(kind engine.CallKind) *Call {
-	c := m.begin(newCall(engine.CallRead))
+	c := m.begin(engine.NewCatchUp())
 	c.then = func(ended *engine.Call) (*engine.Call, error) {
 		if ended.Kind == kind || ended.Err != nil {
 			return nil, ended.Err
@@ -36,7 +36,7 @@ func (m *Member) NewestSnapshot() uint64 { return m.worker.Engine().Status(m.gro
 // ids from id+1 on.
 func (m *Member) Restore(state []byte, size int, id uint64) *Call {
 	steps := m.worker.NewRestoration(m.group, &stateSource{state: state, size: size, id: id})
-	c := m.begin(newCall(engine.CallRead))
+	c := m.begin(engine.NewCatchUp())
 	c.then = func(ended *engine.Call) (*engine.Call, error) {
 		if over, outcome := steps.Advance(ended.Err); over {
 			return nil, outcome
@@ -47,7 +47,7 @@ func (m *Member) Restore(state []byte, size int, id uint64) *Call {
 		if p, ok := steps.Piece(); ok {
 			return engine.NewPiece(p), nil
 		}
-		return newCall(engine.CallRead), nil
+		return engine.NewCatchUp(), nil
 	}
 	c.gaveUp = func(err error) error {
 		_, outcome := steps.Advance(err)
