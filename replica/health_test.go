@@ -160,6 +160,23 @@ func TestHealthOfAMemberThatHalfWorks(t *testing.T) {
 	}
 }
 
+func TestSurveyOfAnIdleClusterFindsDroppedPackets(t *testing.T) {
+	runInBubble(t, "follower", func(t *testing.T) {
+		c := newWard(t, 2)
+		time.Sleep(2 * time.Second)
+		began := time.Now()
+		c.requireHealthy(t)
+		assert.Less(t, time.Since(began), 50*time.Millisecond, "a survey of healthy members waits for no tick")
+		c.DropLarge(1)
+		for _, id := range []uint64{2, 3} {
+			assert.Contains(t, c.surveyed(t, id).MustStay, "its large packets do not arrive here")
+		}
+		c.Heal()
+		time.Sleep(5 * time.Second)
+		c.requireHealthy(t)
+	})
+}
+
 func TestLeaderStaysIfAllLinksAreSlow(t *testing.T) {
 	t.Parallel()
 	for _, caller := range []uint64{1, 2} {

@@ -138,6 +138,8 @@ type Answer struct {
 	Change, Handed uint64 `json:",omitzero"`
 	// Unproven is set by the member that asks, if NeedsProof still holds at the end of the survey.
 	Unproven bool `json:"-"`
+	// DropsLarge is set by that member, too, if a large frame that came with the answer has not arrived.
+	DropsLarge bool `json:"-"`
 }
 
 // NeedsProof reports whether a member seems well, but lacks entries up to a goal, and has stored none since its first
@@ -166,13 +168,14 @@ func (s *State) Answer(v *View) *Answer {
 
 // Spare returns how many more voters may fail, whichever they are. It is negative if too many have failed.
 // A reserved stop lowers it, but not below 0: that member still works. Only a leader finds out who stores no entries,
-// so a member without one reports no spare.
+// so a member without one reports no spare. A member whose commands get lost is none either: if it won an election,
+// its entries would get lost too, and its longer log would keep the others from winning the next.
 func (s *State) Spare(v *View) int {
 	fit := func(m *Member) bool { return !s.Signs(v, m).Unfit() }
 	if margin := v.margin(fit); margin <= 0 || v.Leader == 0 {
 		return min(margin, 0)
 	}
-	team := v.team(func(m *Member) bool { return fit(m) && !m.Joining && !m.Host.Departs() })
+	team := v.team(func(m *Member) bool { return !s.Signs(v, m).Has(unfit|Unanswered) && !m.Joining && !m.Host.Departs() })
 	return max(0, v.margin(func(m *Member) bool { return slices.Contains(team, m) }))
 }
 
@@ -263,7 +266,7 @@ func (s *State) isChanging(v *View) bool {
 // obstacle returns why a majority cannot rely on another member at once, or "".
 func (s *State) obstacle(v *View, m *Member) string {
 	switch signs := s.Signs(v, m); {
-	case signs.Has(unfit | Behind):
+	case signs.Has(unfit | Behind | Unanswered):
 		return signs.Cause()
 	case m.Host.Closing:
 		return "it is shutting down"
@@ -271,6 +274,8 @@ func (s *State) obstacle(v *View, m *Member) string {
 		return "it is still being added to the cluster"
 	case m.Answer != nil && m.Answer.Unproven:
 		return "it has not stored the latest commands yet"
+	case m.Answer != nil && m.Answer.DropsLarge:
+		return "its large packets do not arrive here: " + largePackets
 	case m.Answer != nil:
 		return strings.Replace(m.Answer.Lags, "this member", "it", 1)
 	case v.Surveyed:

@@ -12,11 +12,13 @@ import (
 
 // This file has an operator who believes what the members say.
 
-// knowable reports whether the members can know who is needed. They cannot foresee that a link fails again, or that a
-// follower could not send entries if it led. And without a majority, no commands meet a fault.
-func (r *trialsRun) knowable(g *machineGroup) bool {
-	return g.hasSoundMajority() &&
-		!slices.ContainsFunc(r.lasting, func(f *lastingFault) bool { return f.kind == faultFlap || f.kind == faultLargeOut })
+// hasUntriedLink reports whether the large packets of a host are dropped, and its member has had no command since.
+// It has then sent none as a follower, so only a survey can find the fault.
+func (r *trialsRun) hasUntriedLink(g *machineGroup) bool {
+	return slices.ContainsFunc(g.members, func(m *machineMember) bool {
+		f, c := m.host.suffers(faultLargeOut), r.callers[m]
+		return f != nil && (c == nil || c.client == nil && c.sent < f.since)
+	})
 }
 
 // votersFrom returns the voters that run, beginning with the chosen member.
@@ -42,9 +44,6 @@ func (r *trialsRun) turnOff(m *machineMember, how uint64) {
 // tryStop asks the voters in turn whether they may stop, and stops each one that says so. The next one is asked at once,
 // before it can have missed the former.
 func (r *trialsRun) tryStop(g *machineGroup, e machineEvent) {
-	if !r.knowable(g) {
-		return
-	}
 	var stopped []uint64
 	for _, m := range g.votersFrom(e.member) {
 		survey := m.sim.Survey(uint64(r.now))
@@ -68,7 +67,7 @@ func (r *trialsRun) tryStop(g *machineGroup, e machineEvent) {
 // trySpare stops as many voters as a member says may fail, and those first that work best.
 func (r *trialsRun) trySpare(g *machineGroup, e machineEvent) {
 	m := g.chosen(e.member)
-	if m == nil || !r.knowable(g) {
+	if m == nil || r.hasUntriedLink(g) {
 		return
 	}
 	voters := g.votersFrom(e.other % 3)
@@ -101,7 +100,7 @@ func (r *trialsRun) request(g *machineGroup, not *machineMember, e machineEvent)
 // tryRemove takes a voter away. If that is accepted, commands must go on. If not, the reason must be true.
 func (r *trialsRun) tryRemove(g *machineGroup, e machineEvent) {
 	m := g.chosen(e.member)
-	if m == nil || !r.knowable(g) || len(g.newest().Voters) < 3 {
+	if m == nil || len(g.newest().Voters) < 3 {
 		return
 	}
 	what := []string{eventRemove, eventDemote}[e.other%2]

@@ -166,6 +166,22 @@ var ofLibrary = []saved{
 1 large 0 78 1000000`,
 	},
 	{
+		name:   "a leader stays if a follower without clients could send no entries",
+		undo:   replace("internal/replica/engine/survey.go", `s.paddings.wanted = g.untestedVoters()`, ``),
+		breaks: mutants.TrueStatus,
+		schedule: `seed 2, 3 members, snapshots after 1479 bytes, with lasting faults
+0 large-out 2 89 1000000
+1 try-stop 1 84 1000000`,
+	},
+	{
+		name:   "a follower whose commands get lost is no spare voter",
+		undo:   replace("internal/replica/health/majority.go", `Has(unfit|Unanswered)`, `Has(unfit)`),
+		breaks: mutants.TrueStatus,
+		schedule: `seed 6, 3 members, snapshots after 3744 bytes, with lasting faults
+0 large-out 2 87 1000000
+1 try-spare 1 84 1000000`,
+	},
+	{
 		name:   "a handover waits for a slow disk",
 		undo:   replace("internal/replica/engine/leader.go", `g.engine.hostOf(to).TakeoverTicks(g.engine.cfg.Tick) + `, ``),
 		breaks: mutants.Progress,

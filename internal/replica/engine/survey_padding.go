@@ -1,0 +1,61 @@
+package engine
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/wire"
+)
+
+// A follower needs only small packets to store entries. If the network drops its large ones, nothing shows that until it
+// leads. Then it has the longest log, so no other member can win its vote, and it can send its entries to none.
+// So a survey asks each voter for a large frame, and MustStay does not rely on a voter whose frame fails to arrive.
+
+// paddingBytes exceeds a packet of Ethernet.
+const paddingBytes = 2 << 10
+
+// padding is the content of that frame, a FrameStatus.
+type padding struct {
+	Survey  uint64
+	Padding string
+}
+
+// paddings holds the voters from which a survey still wants a large frame.
+type paddings struct {
+	wanted belonging.IDs
+	// promised have said that they have sent one. A member of 0.14 sends none.
+	promised belonging.IDs
+}
+
+func (p *paddings) isMissing(id uint64) bool { return p.wanted.Has(id) && p.promised.Has(id) }
+
+// untestedVoters returns the other voters whose large frames are not arriving anyway. An unfit member tests none: the
+// fault may be its own, and must not keep it from stopping.
+func (g *Group) untestedVoters() (ids belonging.IDs) {
+	v := g.facts()
+	if self := v.Member(v.Self); self == nil || g.health.Signs(v, self).Unfit() {
+		return nil
+	}
+	for _, id := range g.others() {
+		if g.members.IsVoter(id) && !g.engine.receivesLarge(id) {
+			ids.Add(id)
+		}
+	}
+	return ids
+}
+
+func (g *Group) sendPadding(to, survey uint64) {
+	data, _ := json.Marshal(padding{Survey: survey, Padding: strings.Repeat(".", paddingBytes)}) // cannot fail
+	g.sendData(to, wire.FrameStatus, data)
+}
+
+// toldPadding notes that large packets of a member arrive.
+func (g *Group) toldPadding(from, survey uint64) {
+	for _, s := range g.engine.surveys {
+		if s.ID == survey && s.group == g {
+			s.paddings.wanted.Remove(from)
+			g.stopAwaiting(s, from)
+		}
+	}
+}
