@@ -17,14 +17,11 @@ type machineGroup struct {
 	founders []uint64
 	members  []*machineMember // in the order in which they joined
 	truth    machineTruth
-	fetched  bool // a member has received a snapshot
+	fetched  bool // a member has received a snapshot, or was hit by rot
 	// cutAt is the highest index up to which a damaged member may have cut its log.
 	cutAt uint64
-	// doomed: a member has seen a configuration in which the lost members leave no majority, or the group was given up.
-	doomed bool
-	// left is the view of the member that had applied most when it ended. leftAt is that index.
-	left   simhost.View
-	leftAt uint64
+	// givenUp: the group was still stranded after the faults.
+	givenUp bool
 	// In a run of trials, the leader of the term ledIn has led since the step ledSince.
 	ledIn    uint64
 	ledSince int

@@ -32,7 +32,7 @@ const (
 // addImages gives some plans a pair of these events. Like addPrograms, it has random numbers of its own.
 func (p *machinePlan) addImages() {
 	rng := rand.New(rand.NewPCG(p.seed, 3))
-	if rng.IntN(5) > 0 || p.earlier || len(p.events) < 2 {
+	if rng.IntN(5) > 0 || len(p.events) < 2 {
 		return
 	}
 	host := 1 + rng.Uint64N(p.founders)
@@ -112,12 +112,11 @@ func (r *machineRun) auditorOf(h *machineHost) *machineHost {
 		return nil
 	}
 	groupsChanged := len(h.members) != len(h.image.members)
-	moved := h.port > 1
-	if groupsChanged || moved || !r.mayLose(h) {
+	if groupsChanged || !r.mayLose(h) {
 		return nil
 	}
 	for _, w := range r.hosts {
-		eligible := w != h && w.takesPart() && w.port == 1
+		eligible := w != h && w.takesPart()
 		if eligible && r.sharesAllGroups(h, w) {
 			return w
 		}

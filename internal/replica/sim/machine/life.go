@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft/internal/replica/sim/simhost"
+	"github.com/raft/raft/replica"
 )
 
 // This file has the rules for versions of the program, for groups that return to a host, and for RecoverBefore.
@@ -73,7 +74,7 @@ func (r *machineRun) comeBack(m *machineMember) {
 
 // checkVote checks that a host forgets neither its term nor its vote in a group, although it removes the group's data.
 func (r *machineRun) checkVote(m *machineMember) {
-	if m.host.single || m.lost != nil || m.host.image != nil {
+	if m.host.single || m.lost != nil || m.host.image.runs() {
 		return
 	}
 	term, vote := m.sim.Vote()
@@ -108,7 +109,8 @@ func (r *machineRun) checkRescue(g *machineGroup) {
 	}
 	sim, err := h.sim.Start(r.options(m))
 	if err != nil {
-		if !r.persistent { // a database has the commands
+		// A database cannot forget the commands that it has applied.
+		if keepsDropped := r.persistent && index <= m.applied && errors.Is(err, replica.ErrConfig); !keepsDropped {
 			r.fail(Recovers, "%v does not start after RecoverBefore: %v", m, err)
 		}
 		return

@@ -127,38 +127,7 @@ func (r *machineRun) refused(m *machineMember) {
 	m.startAt = r.now + 20
 }
 
-// stranded reports whether a group may have lost its majority for good.
-func (g *machineGroup) stranded() bool {
-	if !slices.ContainsFunc(g.members, func(m *machineMember) bool { return m.lost != nil }) {
-		return false
-	}
-	lacks := func(voters []uint64) bool {
-		lost := slices.DeleteFunc(slices.Clone(voters), func(id uint64) bool { return g.member(id).lost == nil })
-		return len(lost) > 0 && 2*len(lost) >= len(voters)
-	}
-	begun, overtaken := false, false
-	for _, m := range g.members {
-		if m.sim != nil && !m.alone() {
-			v := m.sim.View()
-			begun = begun || len(v.Voters) > 0
-			overtaken = overtaken || m.sim.Applied() >= g.leftAt
-			g.doomed = g.doomed || lacks(v.Voters) || lacks(v.Outgoing)
-			// Without an id, a late founder needs a majority of the other founders.
-			late := m.founder && m.lost == nil && !v.Begun && !g.hasOtherID(0)
-			if late && !g.doomed {
-				otherFounders := slices.DeleteFunc(slices.Clone(g.founders), func(id uint64) bool { return id == m.host.id })
-				g.doomed = lacks(otherFounders)
-			}
-		}
-	}
-	if g.doomed || !begun {
-		return true
-	}
-	// The last change of the members may be known only to those that are lost or removed.
-	return !overtaken && lacks(g.left.Voters)
-}
-
-// repair does the work of an operator after the faults have ended. It waits until second clusters have
+// endFaults does the work of an operator after the faults have ended. It waits until second clusters have
 // ended, and removes the members that are lost or belong to another cluster.
 func (r *machineRun) endFaults() {
 	for range 2 {
@@ -171,19 +140,6 @@ func (r *machineRun) endFaults() {
 	}
 	r.recovering = true
 	r.settleStranded()
-}
-
-// settleStranded gives stranded groups the time to bootstrap or to replay their logs, and then gives up the rest.
-// A group that recovered later would meet the last checks without having passed the waits before them.
-func (r *machineRun) settleStranded() {
-	const patience = 200 * stepsPerTick
-	mayRecover := func(g *machineGroup) bool { return !g.over && g.stranded() && !g.doomed }
-	for end := r.now + patience; r.now < end && r.failure == nil && slices.ContainsFunc(r.groups, mayRecover); {
-		r.step()
-	}
-	for _, g := range r.groups {
-		g.doomed = g.stranded()
-	}
 }
 
 // expects reports whether a member that runs connects to m, and has stored its former directory id.

@@ -221,10 +221,6 @@ func (m *machineMember) close() {
 	if m.alone() && m.lost.refusals == 0 {
 		m.lost.givenUp = true // only the run in which it has founded can be refused
 	}
-	if g := m.group; !m.alone() && m.sim.Applied() > g.leftAt {
-		g.left = m.sim.View()
-		g.leftAt = m.sim.Applied()
-	}
 	m.sim.Close()
 	m.sim = nil
 	m.stopped = false

@@ -414,7 +414,7 @@ func (p *machinePlan) lossless() bool {
 	return !p.earlier &&
 		!p.trials &&
 		!p.has(eventKill, eventPower, eventAdd, eventReplace, eventRemove, eventMove, eventFull, eventStop, eventRenew, eventWipe, eventDamage, eventForeign,
-			eventObserver, eventDemote, eventPromote, eventImage, eventLate, eventShift, eventMislist, eventSpoil)
+			eventObserver, eventDemote, eventPromote, eventImage, eventLate, eventShift, eventMislist)
 }
 
 // has reports whether the plan has an event of one of these kinds.

@@ -92,6 +92,9 @@ func (r *machineRun) rot(m *machineMember, e machineEvent) {
 		r.fail(Recovers, "the simulator cannot list the snapshot files of %v: %v", m, err)
 	}
 	r.crash(m.host, false, e.length)
+	for _, killed := range m.host.members {
+		killed.group.fetched = true
+	}
 	const bytesKept = 30
 	for _, name := range names {
 		m.host.fs.Truncate(name, bytesKept)

@@ -113,7 +113,7 @@ func (t *machineTruth) hasGap(m *machineMember) bool {
 	if len(rest) > 0 && rest[0].Piece != nil {
 		needed -= min(needed, rest[0].Piece.Number)
 	}
-	return t.r.plan.unnamed ||
+	return token.Cluster != m.sim.Seen().Cluster && t.r.plan.unnamed || // the token may be from before the group had an id
 		m.sim.FirstIndex() > needed ||
 		slices.ContainsFunc(rest, func(e trueEntry) bool { return e.restore != nil })
 }

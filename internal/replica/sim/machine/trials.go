@@ -330,7 +330,7 @@ func (r *trialsRun) goesOn(g *machineGroup, format string, args ...any) {
 	r.promised = nil
 }
 
-// repair ends all faults, and waits until the cluster is healthy.
+// endFaults ends all faults, and waits until the cluster is healthy.
 func (r *trialsRun) endFaults() {
 	if r.failure != nil {
 		return

@@ -100,8 +100,8 @@ func (r *trialsRun) checkAllReady(g *machineGroup, trouble string) {
 
 // tryShared gives all voters the same fault. That must change neither their readiness nor the leader.
 func (r *trialsRun) tryShared(g *machineGroup, e machineEvent) {
-	if len(g.newest().Voters) < 2 || len(r.groups) > 1 || r.plan.priorityOf(preferredHost) > 0 {
-		return // the leader may move for other reasons
+	if len(g.newest().Voters) < 2 {
+		return
 	}
 	r.workFor(pauseSteps)
 	kind := []string{faultFull, faultMachine, faultStuck}[e.other%3]
@@ -111,6 +111,10 @@ func (r *trialsRun) tryShared(g *machineGroup, e machineEvent) {
 	r.workFor(pauseSteps) // the disks do not fill up at the same moment
 	term := g.highestTerm()
 	r.workFor(namedSteps + judgeSteps)
+	mayMove := len(r.groups) > 1 || r.plan.priorityOf(preferredHost) > 0
+	if mayMove && slices.ContainsFunc(g.votersFrom(0), func(m *machineMember) bool { return m.sim.Status().Term != term }) {
+		return // the balance or a priority has begun an election, which such disks cannot complete
+	}
 	r.checkAllReady(g, kind)
 	if g.highestTerm() != term {
 		r.failIn(g, HandoversEnd, "the leader has changed because of a fault that all members share (%s); such a fault must not move the leadership",
@@ -134,7 +138,8 @@ func (r *trialsRun) tryJob(g *machineGroup, e machineEvent) {
 			return
 		}
 		r.inflict(f)
-		if moved := r.work(jobSteps, func() bool { r.changed = r.now; return g.ledIn != term }); !moved {
+		r.changed = r.now
+		if moved := r.work(jobSteps, func() bool { return g.ledIn != term }); !moved {
 			return
 		}
 		r.lasting = nil

@@ -180,11 +180,15 @@ var causes = map[string][]base.Cause{
 // checkStatus checks what the members say once the faults must be known.
 func (r *trialsRun) checkStatus() {
 	for _, g := range r.groups {
-		if r.failure != nil || !g.hasSoundMajority() {
-			continue // without commands, a fault may not show
+		if r.failure != nil {
+			return
 		}
-		if slices.ContainsFunc(g.members, isFlappingLeader) {
-			continue // the outages are too short for an election, so all members suffer from them
+		// Without commits, a fault may not show. And all members suffer from a leader's outages that are too short for an election.
+		if !g.hasSoundMajority() || slices.ContainsFunc(g.members, isFlappingLeader) {
+			for _, m := range g.soundMembers() {
+				r.checkNotOverrated(m)
+			}
+			continue
 		}
 		for _, m := range g.members {
 			switch c := m.condition(); {
@@ -211,14 +215,22 @@ func isFlappingLeader(m *machineMember) bool {
 	return m.host.suffers(faultFlap) != nil && m.sim != nil && m.sim.View().Leads.Term != 0
 }
 
+// checkNotOverrated checks that a member reports no spare voter that the group lacks.
+func (r *trialsRun) checkNotOverrated(m *machineMember) {
+	said, most := m.sim.Status().Spare, m.group.spare(m.sim.View().Voters, doubtful)
+	if said > most && (said > 0 || m.group.hasSoundMajority()) {
+		r.failIn(m.group, TrueStatus, "%v reports that the cluster can lose %d voters, but the true number is at most %d", m, said, most)
+	}
+}
+
 func (r *trialsRun) checkSound(m *machineMember) {
 	g := m.group
 	s := m.sim.Status()
 	voters := m.sim.View().Voters
 	allAnswer := !r.maySeemSilent() // a silence excuses alarms, but not the lack of one
-	if s.Spare > g.spare(voters, doubtful) || allAnswer && s.Spare < spareOf(s, g.spare(voters, sound)) {
-		r.failIn(g, TrueStatus, "%v reports that the cluster can lose %d voters, but the true number is from %d to %d",
-			m, s.Spare, g.spare(voters, sound), g.spare(voters, doubtful))
+	r.checkNotOverrated(m)
+	if allAnswer && s.Spare < spareOf(s, g.spare(voters, sound)) {
+		r.failIn(g, TrueStatus, "%v reports that the cluster can lose %d voters, but the true number is at least %d", m, s.Spare, g.spare(voters, sound))
 	}
 	if allAnswer && s.Unready != "" {
 		r.failIn(g, simrule.NoFalseAlarm, "%v reports that it is not ready, although it belongs to a healthy majority", m)
@@ -231,9 +243,7 @@ func (r *trialsRun) checkSound(m *machineMember) {
 		case c == disabled && !said.Unfit:
 			r.failIn(g, TrueStatus, "%v does not report %v as unfit, although a fault keeps that member from serving", m, other)
 		}
-		if allAnswer { // the status names only the worst trouble, which may be the silence
-			r.checkTroubleNamed(m, other, said.TroubleCause, s.Leader)
-		}
+		r.checkTroubleNamed(m, other, said.TroubleCause, s.Leader)
 	}
 }
 
@@ -245,9 +255,11 @@ func (r *trialsRun) checkTroubleNamed(m, other *machineMember, trouble base.Caus
 		if !r.shows(f, other) {
 			continue
 		}
-		f.named = f.named || f.group == g
+		isNamed := trouble != "" && (causes[f.kind] == nil || slices.Contains(causes[f.kind], trouble))
+		isHidden := trouble == base.CauseSilent && r.maySeemSilent() // the status names only the worst trouble
+		f.named = f.named || f.group == g && isNamed
 		switch {
-		case trouble == "" || causes[f.kind] != nil && !slices.Contains(causes[f.kind], trouble):
+		case !isNamed && !isHidden:
 			r.failIn(g, TrueStatus, "%v reports the trouble %q for %v, which does not name that member's fault (%s)", m, trouble, other, f.kind)
 		case leader == other.host.id:
 			r.failIn(g, simrule.Progress, "%v still leads despite its fault (%s); it should have transferred leadership to a healthy member",

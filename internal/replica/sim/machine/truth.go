@@ -35,6 +35,10 @@ type machineTruth struct {
 	roles       []role           // in the order of the log
 	lead        *leadContext     // the latest one
 	consumer    consumer
+	// reached has the highest index that each member had applied at an earlier check.
+	reached map[*machineMember]uint64
+	// configurations are in the order of the log.
+	configurations []configuration
 }
 
 type trueEntry struct {
@@ -76,7 +80,7 @@ func (c *machineClient) describe() string {
 
 // addGroup gives a new group an empty log, and adds it to the run.
 func (r *machineRun) addGroup(g *machineGroup) {
-	g.truth = machineTruth{r: r, group: g, model: r.newCopy(), places: map[simhost.Tag]uint64{}}
+	g.truth = machineTruth{r: r, group: g, model: r.newCopy(), places: map[simhost.Tag]uint64{}, reached: map[*machineMember]uint64{}}
 	r.groups = append(r.groups, g)
 }
 
@@ -105,6 +109,10 @@ func (t *machineTruth) checkApplied(m *machineMember) (pieces bool) {
 			t.applied(m, e)
 			pieces = pieces || e.Piece != nil
 		}
+	}
+	if !m.alone() {
+		t.reached[m] = max(t.reached[m], m.sim.Applied())
+		t.noteVoters(m.sim.View())
 	}
 	return pieces
 }
@@ -172,7 +180,7 @@ func (t *machineTruth) applied(m *machineMember, e simhost.Entry) {
 		return
 	}
 	skipped := e.IsCommand && !e.Ran
-	maySkip := e.Damaged || t.r.persistent
+	maySkip := e.Damaged || t.r.persistent && e.Index <= t.reached[m] // a database keeps what it has applied before a restart
 	if skipped && !maySkip {
 		t.r.fail(AppliedOnce, "%v has skipped the committed command %s at index %d, instead of applying it", m, show(e.Command), e.Index)
 	}
@@ -292,8 +300,12 @@ func (t *machineTruth) checkEnd() {
 			"although a client has seen the effect of index %d", t.last(), t.highest)
 	}
 	for _, m := range t.group.members {
-		if m.sim != nil && t.group.has(m) && !t.group.stranded() && m.lost == nil {
+		switch {
+		case m.sim == nil || m.lost != nil:
+		case t.group.has(m) && !t.group.stranded():
 			t.checkRead(m, t.last(), "the final read")
+		case !m.sim.Damaged() && !m.sim.View().Ended: // it cannot catch up, but must be right as far as it has come
+			t.checkRead(m, 0, "the final read")
 		}
 	}
 	t.checkOrder()

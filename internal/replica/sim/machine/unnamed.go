@@ -10,7 +10,7 @@ import "slices"
 func (p *machinePlan) unname() {
 	const choiceSalt, downSalt = 41, 42
 	const mostDownSteps = 200 * stepsPerTick
-	p.unnamed = p.earlier && p.noise(choiceSalt)%2 == 0 && !p.has(eventWipe, eventDamage)
+	p.unnamed = p.earlier && p.noise(choiceSalt)%2 == 0 && !p.has(eventWipe, eventDamage, eventImage)
 	if !p.unnamed {
 		return
 	}

@@ -1,6 +1,10 @@
 package schedules
 
-import "github.com/raft/raft/internal/testing/mutants"
+import (
+	"slices"
+
+	"github.com/raft/raft/internal/testing/mutants"
+)
 
 // ofSimulator has the runs in which the simulator must raise no alarm. Each name says what happens.
 var ofSimulator = []saved{
@@ -40,7 +44,7 @@ var ofSimulator = []saved{
 	},
 	{
 		name:   "the majority is lost after a removal that no running member knows",
-		undo:   replace("internal/replica/sim/machine/losses.go", `return !overtaken && lacks(g.left.Voters)`, `return false`),
+		undo:   replace("internal/replica/sim/machine/stranded.go", `g.lacksMajority(c.voters) || g.lacksMajority(c.outgoing)`, `false`),
 		breaks: mutants.Recovery,
 		schedule: `seed 411864, 3 members, snapshots after 1984 bytes
 1093 power 3 5 424
@@ -50,7 +54,7 @@ var ofSimulator = []saved{
 	},
 	{
 		name:   "the majority is lost after a replacement that no running member knows",
-		undo:   replace("internal/replica/sim/machine/losses.go", `return !overtaken && lacks(g.left.Voters)`, `return false`),
+		undo:   replace("internal/replica/sim/machine/stranded.go", `g.lacksMajority(c.voters) || g.lacksMajority(c.outgoing)`, `false`),
 		breaks: mutants.Recovery,
 		schedule: `seed 1, 1 members, snapshots after 882 bytes
 185 replace 1 2 1
@@ -160,7 +164,7 @@ var ofSimulator = []saved{
 	},
 	{
 		name:   "spoiling the snapshots of one group kills the commands of another",
-		undo:   replace("internal/replica/sim/machine/plan.go", `eventMislist, eventSpoil)`, `eventMislist)`),
+		undo:   replace("internal/replica/sim/machine/rot.go", `killed.group.fetched = true`, `_ = killed`),
 		breaks: mutants.AppliedOnce,
 		schedule: `seed 20270104001165, 5 members, snapshots after 747 bytes, 3 groups, slow reads
 4004 stall 5 1 492
@@ -179,8 +183,11 @@ var ofSimulator = []saved{
 5 try-peak 5 14 1000000`,
 	},
 	{
-		name:   "a cluster bootstraps after the faults, beside a new member that has lost its disk",
-		undo:   replace("internal/replica/sim/machine/losses.go", `	r.settleStranded()`, ``),
+		name: "a cluster bootstraps after the faults, beside a new member that has lost its disk",
+		undo: slices.Concat(
+			replace("internal/replica/sim/machine/losses.go", `	r.settleStranded()`, ``),
+			replace("internal/replica/sim/machine/stranded.go", `bool { return g.member(id).lost != nil })`, `bool { return true })`),
+		),
 		breaks: mutants.TrueStatus,
 		schedule: `seed 8, 2 members, snapshots after 2301 bytes, from an earlier version, slow reads
 0 upgrade 1 5 14
