@@ -51,7 +51,7 @@ func (s *simulation) heal() (whole bool) {
 }
 
 func (s *simulation) recover() (recovered bool) {
-	if !s.c.QuorumWithout(nil) {
+	if !s.c.QuorumWithout(nil) { // only the lost disks may hold committed entries, so no leader may be elected
 		s.c.Mark(marks.TooManyDisksLost)
 		return false
 	}

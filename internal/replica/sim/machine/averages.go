@@ -9,6 +9,7 @@ import (
 
 // This file has the exceptions for a limit that the manual states. Hosts compare their disks by the average time per
 // write. With few writes, that average follows a change of all disks late, which looks like one slow disk.
+// They excuse only that advice: readiness, Spare and MustStay must still be right.
 
 const (
 	// A host replaces its average after windowWrites, or after writes that took windowSteps in sum.

@@ -375,7 +375,8 @@ func (r *peersRun) newest() (newest *peerServer) {
 }
 
 // stranded reports whether a disk holds a cluster that has no majority without the lost disks, and without
-// that of `also`, which may be nil. It asks the running member that has applied most.
+// that of `also`, which may be nil. It asks the running member that has applied most. Such a cluster must not go on by
+// itself, because the lost disks may have held acknowledged writes.
 func (r *peersRun) stranded(also *peerServer) bool {
 	newest := r.newest()
 	if newest == nil {

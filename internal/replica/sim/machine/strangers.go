@@ -110,7 +110,7 @@ func (r *machineRun) checkBelongs(m *machineMember) {
 	switch {
 	case m.alone():
 		runsAgain := m.lost.restarted && v.Lead != 0
-		noFullDisk := m.host.fullUntil == 0
+		noFullDisk := m.host.fullUntil == 0 // a full disk cannot store the refusal
 		if m.lost.refusals > 0 && runsAgain && noFullDisk {
 			r.fail(OneHistory, "%v lost its disk and was refused by its cluster, but runs again after a restart; it must stay stopped", m)
 		}
