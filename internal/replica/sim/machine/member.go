@@ -50,7 +50,8 @@ type machineMember struct {
 	// dir is the directory of a persistent machine. synced is the path of a copy of that directory,
 	// made when the machine's state was last durable.
 	dir, synced string
-	dropped     bool // see simhost.MemberOptions
+	keptUpTo    uint64 // the end of the log when the member last stopped. Its database has no later command at a start
+	dropped     bool   // see simhost.MemberOptions
 	due         [simhost.Kinds]int
 	fetch       *simhost.Snapshot
 	fetchDue    int
@@ -221,6 +222,7 @@ func (m *machineMember) close() {
 	if m.alone() && m.lost.refusals == 0 {
 		m.lost.givenUp = true // only the run in which it has founded can be refused
 	}
+	m.keptUpTo = m.group.truth.last()
 	m.sim.Close()
 	m.sim = nil
 	m.stopped = false

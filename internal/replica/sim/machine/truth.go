@@ -35,8 +35,6 @@ type machineTruth struct {
 	roles       []role           // in the order of the log
 	lead        *leadContext     // the latest one
 	consumer    consumer
-	// reached has the highest index that each member had applied at an earlier check.
-	reached map[*machineMember]uint64
 	// configurations are in the order of the log.
 	configurations []configuration
 }
@@ -80,7 +78,7 @@ func (c *machineClient) describe() string {
 
 // addGroup gives a new group an empty log, and adds it to the run.
 func (r *machineRun) addGroup(g *machineGroup) {
-	g.truth = machineTruth{r: r, group: g, model: r.newCopy(), places: map[simhost.Tag]uint64{}, reached: map[*machineMember]uint64{}}
+	g.truth = machineTruth{r: r, group: g, model: r.newCopy(), places: map[simhost.Tag]uint64{}}
 	r.groups = append(r.groups, g)
 }
 
@@ -111,7 +109,6 @@ func (t *machineTruth) checkApplied(m *machineMember) (pieces bool) {
 		}
 	}
 	if !m.alone() {
-		t.reached[m] = max(t.reached[m], m.sim.Applied())
 		t.noteVoters(m.sim.View())
 	}
 	return pieces
@@ -180,7 +177,7 @@ func (t *machineTruth) applied(m *machineMember, e simhost.Entry) {
 		return
 	}
 	skipped := e.IsCommand && !e.Ran
-	maySkip := e.Damaged || t.r.persistent && e.Index <= t.reached[m] // a database keeps what it has applied before a restart
+	maySkip := e.Damaged || t.r.persistent && e.Index <= m.keptUpTo
 	if skipped && !maySkip {
 		t.r.fail(AppliedOnce, "%v has skipped the committed command %s at index %d, instead of applying it", m, show(e.Command), e.Index)
 	}
