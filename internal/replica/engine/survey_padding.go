@@ -30,16 +30,16 @@ type paddings struct {
 
 func (p *paddings) isMissing(id uint64) bool { return p.wanted.Has(id) && p.promised.Has(id) }
 
-// untestedVoters returns the other voters whose large frames are not arriving anyway. An unfit member tests none: the
+// untestedVoters returns the other fit voters whose large frames are not arriving anyway. An unfit member tests none: the
 // fault may be its own, and must not keep it from stopping.
 func (g *Group) untestedVoters() (ids belonging.IDs) {
 	v := g.facts()
 	if self := v.Member(v.Self); self == nil || g.health.Signs(v, self).Unfit() {
 		return nil
 	}
-	for _, id := range g.others() {
-		if g.members.IsVoter(id) && !g.engine.receivesLarge(id) {
-			ids.Add(id)
+	for i, m := range v.Members {
+		if m.ID != v.Self && g.members.IsVoter(m.ID) && !g.health.Signs(v, &v.Members[i]).Unfit() && !g.engine.receivesLarge(m.ID) {
+			ids.Add(m.ID)
 		}
 	}
 	return ids

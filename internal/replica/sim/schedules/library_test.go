@@ -177,7 +177,7 @@ var ofLibrary = []saved{
 		name:   "a follower whose commands get lost is no spare voter",
 		undo:   replace("internal/replica/health/majority.go", `Has(unfit|Unanswered)`, `Has(unfit)`),
 		breaks: mutants.TrueStatus,
-		schedule: `seed 6, 3 members, snapshots after 3744 bytes, with lasting faults
+		schedule: `seed 3, 3 members, snapshots after 3744 bytes, with lasting faults
 0 large-out 2 87 1000000
 1 try-spare 1 84 1000000`,
 	},
