@@ -94,6 +94,25 @@ func TestPeersLetAnUnlistedServerWaitForAdd(t *testing.T) {
 	}
 }
 
+// Server 3 lists a member of another cluster by mistake, and its own cluster is down for longer than it waits.
+func TestPeersJoinNoOtherClusterWhileTheirOwnIsSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newPeers(t, 2)
+		require.NoError(t, c.Start(4, lists("member-4")).Bootstrap(t.Context()))
+		add(t, c.Member(4), 1)
+		c.Crash(1)
+		c.Crash(2)
+		c.Start(3, rafttest.Peers(4))
+		c.waits(3, "does not list this address")
+		require.Len(t, statusOf(c.Member(4)).Members, 1)
+
+		c.Start(1)
+		c.Start(2)
+		c.admit(3)
+		c.whole(1, 2, 3)
+	})
+}
+
 func TestPeersAddAServerThatTheLeaderLists(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newPeers(t, 3)
