@@ -206,3 +206,42 @@ func TestFormerGroupRefusesAfterARestart(t *testing.T) {
 		h.add(1, 1, 3)
 	})
 }
+
+// recoverOne recovers a member of a cluster whose members are all down, and starts it.
+func recoverOne(c *cluster, id uint64) {
+	_, err := replica.Recover(c.Dir(id))
+	require.NoError(c.t, err)
+	c.Start(id)
+}
+
+func TestTwoRecoveredMembersReportEachOther(t *testing.T) {
+	t.Parallel()
+	for name, configure := range map[string]func(*replica.Config){"Members": func(*replica.Config) {}, "Peers": rafttest.Peers(3)} {
+		runInBubble(t, name, func(t *testing.T) {
+			var log logText
+			c := &cluster{Cluster: rafttest.NewCluster(t, 3, newCounters, configure, log.collectsWarnings), t: t}
+			c.add(1, 1)
+			time.Sleep(time.Second)
+			for _, id := range servers(3) {
+				c.Crash(id)
+			}
+			recoverOne(c, 1)
+			time.Sleep(time.Minute)
+			require.Empty(t, statusOf(c.Member(1)).Split)
+
+			recoverOne(c, 2)
+			time.Sleep(time.Minute)
+			require.Equal(t, 2, log.count("split brain detected"))
+			for _, id := range servers(2) {
+				require.Contains(t, statusOf(c.Member(id)).Split, "two clusters exist")
+				require.Empty(t, statusOf(c.Member(id)).Unready, "either may be the one to keep")
+				c.add(id, 2)
+			}
+
+			c.Wipe(1)
+			time.Sleep(10 * time.Second)
+			require.Empty(t, statusOf(c.Member(2)).Split)
+			c.add(2, 3)
+		})
+	}
+}

@@ -92,6 +92,14 @@ func (s *State) met(host uint64, recovered bool) {
 	}
 }
 
+// meetAgain dials a host that has refused this one, if both were recovered. Neither needs the other, so they would
+// meet only at a start, and their reports would expire.
+func (s *State) meetAgain(host uint64) {
+	if s.world.DirOf(host) == wire.ExpelledDirID && IDs(s.otherSide()).Has(host) {
+		s.introduceTo(host)
+	}
+}
+
 // tellRecovered answers a frame of the former cluster, and reports whether it has done so. Its sender has joined
 // too late for the recovered log to name it.
 func (s *State) tellRecovered(f *wire.Frame) (told bool) {

@@ -145,7 +145,7 @@ func (cs *Contacts) Answer(g *wire.Greeting, askBack func(address string) *wire.
 // refused is called with the results of Greeter.Answer when this host refuses a connection.
 func (cs *Contacts) refused(g *wire.Greeting, a *wire.Answer, mistaken error) {
 	text, why := "refusing a connection", a.Refused
-	if a.Recovered {
+	if a.Recovered || a.BothRecovered {
 		cs.cfg.Events.MetAfterRecovery(g.From, true)
 		why = fmt.Sprintf("Recover was run on this member, and removed member %d from its cluster", g.From)
 	}

@@ -64,6 +64,9 @@ func (o *Outgoing) NotAccepted(address string, refusal *wire.Answer, err error) 
 	if refusal != nil && refusal.Successor {
 		err, remedy = refusalIn(refusal), remedySuccessor
 	}
+	if refusal != nil && refusal.BothRecovered {
+		events.MetAfterRecovery(o.route.Host, true) // first, so that the refusal below makes this host dial again
+	}
 	if refusal != nil && refusal.OtherDir {
 		events.Refused(o.route.Host, address, err)
 	}

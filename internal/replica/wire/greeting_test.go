@@ -48,6 +48,28 @@ func TestGreetingIsChecked(t *testing.T) {
 	}
 }
 
+// Hosts of unrelated clusters may have the same ids.
+func TestAnswerTellsWhoWasRecovered(t *testing.T) {
+	for name, tt := range map[string]struct {
+		ofReceiver, ofSender, dialed string // the stored directory ids, and the address
+		recovered, both              bool
+	}{
+		"the receiver":                   {ofReceiver: testDirOf(1), ofSender: ExpelledDirID, recovered: true},
+		"the sender":                     {ofReceiver: ExpelledDirID, ofSender: testDirOf(2)},
+		"both":                           {ofReceiver: ExpelledDirID, ofSender: ExpelledDirID, both: true},
+		"the sender, of another cluster": {ofReceiver: ExpelledDirID, ofSender: "other"},
+		"the receiver, of another one":   {ofReceiver: "other", ofSender: ExpelledDirID},
+		"both, behind a wrong name":      {ofReceiver: ExpelledDirID, ofSender: ExpelledDirID, dialed: "elsewhere"},
+	} {
+		sender := Greeter{Self: *testRemote(2), DirOf: func(uint64) string { return tt.ofReceiver }}
+		receiver := Greeter{Self: *testRemote(1), DirOf: func(uint64) string { return tt.ofSender }}
+		answer, _ := receiver.Answer(sender.Greet(1, Greeting{Purpose: PurposeFrames, Dialed: tt.dialed}))
+		assert.NotEmpty(t, answer.Refused, name)
+		assert.Equal(t, tt.recovered, answer.Recovered, name)
+		assert.Equal(t, tt.both, answer.BothRecovered, name)
+	}
+}
+
 func TestGreetingSizeIsChecked(t *testing.T) {
 	var b bytes.Buffer
 	require.NoError(t, WriteGreeting(&b, Greeting{Address: strings.Repeat("a", maxGreeting)}))
