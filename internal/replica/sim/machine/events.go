@@ -75,8 +75,8 @@ func (r *machineRun) performIn(m *machineMember, e machineEvent) {
 		m.sim.Lead(e.other)
 	case eventRot, eventSpoil:
 		r.rot(m, e)
-	case eventUnsync:
-		m.sim.FailSync()
+	case eventFail:
+		r.failCalls(m, e)
 	case eventHang:
 		m.hangsUntil = r.now + e.length
 	case eventJoiners:

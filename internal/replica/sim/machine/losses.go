@@ -33,7 +33,7 @@ func (m *machineMember) absent() bool { return m.foreign || m.lost != nil && m.l
 // mayLose reports whether a host may lose its disk. No protocol could keep the history of a group whose
 // last copy is lost, or whose founders all begin again.
 func (r *machineRun) mayLose(h *machineHost) bool {
-	return !h.wiped && !slices.ContainsFunc(h.members, (*machineMember).isLastWitness)
+	return !h.wiped && !slices.ContainsFunc(h.members, (*machineMember).isLastWitness) && !slices.ContainsFunc(h.members, (*machineMember).isLastDonor)
 }
 
 // isLastWitness reports whether the group's history would be lost with m's disk.

@@ -35,8 +35,8 @@ type machineMember struct {
 	// its id was added with the address of a host of the other cluster.
 	lost    *loss
 	foreign bool
-	// rotten: its state may be damaged.
-	rotten bool
+	// state has the faults of its state machine.
+	state stateFaults
 	// begun: the member has stored that it takes part, in this cluster. applied is the highest index that its machine
 	// has reached. The machine does nothing before the step hangsUntil.
 	begun       bool
@@ -51,7 +51,6 @@ type machineMember struct {
 	// made when the machine's state was last durable.
 	dir, synced string
 	keptUpTo    uint64 // the end of the log when the member last stopped. Its database has no later command at a start
-	dropped     bool   // see simhost.MemberOptions
 	due         [simhost.Kinds]int
 	fetch       *simhost.Snapshot
 	fetchDue    int
@@ -66,15 +65,12 @@ func (m *machineMember) String() string {
 
 // tend starts a member, runs its jobs, or removes its data, depending on the member's state.
 func (r *machineRun) tend(m *machineMember) error {
+	r.tendState(m)
 	mayReturn := m.returns && m.lost == nil && !m.group.over
 	switch {
 	case m.sim != nil:
 		r.fetchSnapshot(m, m.group.member)
 		r.endWait(m)
-		m.rotten = m.sim.Damaged()
-		if r.recovering {
-			m.sim.FixDisk()
-		}
 		return r.runJobs(m)
 	case m.removed && mayReturn:
 		r.comeBack(m)
@@ -93,7 +89,7 @@ func (r *machineRun) tend(m *machineMember) error {
 			err = r.startedAfterLoss(m, err)
 		}
 	}
-	if errors.Is(err, replica.ErrFull) {
+	if errors.Is(err, replica.ErrFull) || errors.Is(err, errStateDisk) {
 		const retrySteps = 20
 		m.startAt = r.now + retrySteps
 		return nil
@@ -122,9 +118,9 @@ func (r *machineRun) optionsWith(m *machineMember, members map[uint64]string, jo
 	m.members = members
 	return simhost.MemberOptions{
 		Group: m.group.id, Members: members, Join: join, Dir: m.dir, SnapshotBytes: r.plan.snapshotBytes,
-		Random:  rand.New(rand.NewPCG(r.plan.noise(m.host.id, m.host.lives, m.group.id, uint64(r.now)), 0)),
-		Now:     func() time.Duration { return time.Duration(r.now) * stepLength },
-		Dropped: &m.dropped,
+		Random: rand.New(rand.NewPCG(r.plan.noise(m.host.id, m.host.lives, m.group.id, uint64(r.now)), 0)),
+		Now:    func() time.Duration { return time.Duration(r.now) * stepLength },
+		Disk:   m.disk(),
 		Synced: func() { // the state is durable now; a power failure may lose later changes
 			if !r.closes {
 				m.synced = r.copyDir(m.dir)
@@ -203,6 +199,8 @@ func (r *machineRun) checkEnded(m *machineMember) {
 		m.gone = true
 	case errors.Is(err, replica.ErrIdentity) && m.lost != nil:
 		r.refused(m)
+	case errors.Is(err, errStateDisk):
+		r.restartLater(m)
 	case errors.Is(err, raft.ErrDataLoss) && m.host.image.runs():
 		m.startAt = noTimeout
 	case !errors.Is(err, replica.ErrClosed) || !m.stopped:

@@ -12,15 +12,14 @@ import (
 // This file has the faults that damage the state of a member, but not its log. The member must repair itself.
 
 const (
-	eventRot    = "rot"    // member M reports that its state is damaged, and its next X restores lack disk space
-	eventSpoil  = "spoil"  // host M is killed, the snapshot files of its member are damaged, and it starts again after N steps
-	eventUnsync = "unsync" // the next Sync of member M fails, and drops its data
+	eventRot   = "rot"   // member M reports that its state is damaged
+	eventSpoil = "spoil" // host M is killed, the snapshot files of its member are damaged, and it starts again after N steps
 )
 
-var rotKinds = []string{eventRot, eventSpoil, eventUnsync}
+var rotKinds = []string{eventRot, eventSpoil, eventFail}
 
-// One of rotEvery seeds has a run with these faults.
-const rotEvery = 8
+// One of rotEvery seeds has a run with these faults. The number is odd, because raftsim tests a state on disk with the even seeds.
+const rotEvery = 7
 
 // A damaged member reaches the limit of its log after at most so many commands, however small they are.
 const mostTakenCommands = 12
@@ -33,38 +32,67 @@ func newRotPlan(seed uint64) *machinePlan {
 	p.events = slices.DeleteFunc(p.events, func(e machineEvent) bool {
 		return slices.Contains([]string{eventWipe, eventDamage, eventImage, eventRevert, eventRemove, eventReplace, eventObserver}, e.what)
 	})
-	for range min(len(p.events), 2+rng.IntN(5)) {
-		at := p.events[rng.IntN(len(p.events))].at
-		group := p.slots()[rng.Uint64N(p.groups)]
-		for range 1 + rng.IntN(3) { // on several members at once
-			host := 1 + rng.Uint64N(p.founders)
-			p.events = append(p.events, machineEvent{
-				at:     at,
-				what:   rotKinds[rng.IntN(3)/2],
-				group:  group,
-				member: host,
-				other:  p.noise(64, uint64(at), host) % 3,
-				length: 1 + rng.IntN(50),
-			})
-			if rng.IntN(2) == 0 { // with a crash during the repair
-				crash := []string{eventPower, eventKill}[rng.IntN(3)/2]
-				p.events = append(p.events, machineEvent{
-					at:     at + rng.IntN(80),
-					what:   crash,
-					member: host,
-					other:  rng.Uint64N(25),
-					length: 1 + rng.IntN(50),
-				})
-			}
-		}
+	losses := []string{eventRot, eventRot, eventSpoil}
+	if !p.unnamed && rng.IntN(2) == 0 {
+		losses = append(losses, eventWipe, eventWipe)
 	}
-	for range min(len(p.events), rng.IntN(4)) {
-		at := p.events[rng.IntN(len(p.events))].at
-		group := p.slots()[rng.Uint64N(p.groups)]
-		p.events = append(p.events, machineEvent{at: at, what: eventUnsync, group: group, member: 1 + rng.Uint64N(p.founders)})
+	for range min(len(p.events), 2+rng.IntN(5)) {
+		p.addRot(rng, p.events[rng.IntN(len(p.events))].at, losses)
 	}
 	slices.SortStableFunc(p.events, func(a, b machineEvent) int { return a.at - b.at })
 	return p
+}
+
+// addRot lets the states of several members break at once, or their disks, or both. Further faults follow during the repair.
+func (p *machinePlan) addRot(rng *rand.Rand, at int, losses []string) {
+	group := p.slots()[rng.Uint64N(p.groups)]
+	add := func(after int, kind string, host, other uint64, length int) {
+		e := machineEvent{at: at + after, what: kind, group: group, member: host, other: other, length: length}
+		if slices.Contains(ofHost, kind) {
+			e.group = 0
+		}
+		p.events = append(p.events, e)
+	}
+	hosts := p.foundersOf(group)
+	rng.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })
+	struck := 1 + rng.IntN(len(hosts))
+	rots, failing, steps := rng.IntN(4) > 0, drawFailingCalls(rng), 1+rng.IntN(600)
+	for _, host := range hosts[:struck] {
+		if !rots || rng.IntN(4) > 0 {
+			add(0, eventFail, host, failing, steps)
+		}
+		if rots {
+			add(0, rotKinds[rng.IntN(3)/2], host, 0, 1+rng.IntN(50))
+		}
+		if rng.IntN(2) == 0 {
+			crash := []string{eventPower, eventKill}[rng.IntN(3)/2]
+			add(rng.IntN([]int{80, 2 * steps}[rng.IntN(2)]), crash, host, rng.Uint64N(25), 1+rng.IntN(50))
+		}
+	}
+	if rots && rng.IntN(2) == 0 {
+		loss := losses[rng.IntN(len(losses))]
+		for _, host := range hosts[min(struck, len(hosts)-1):] {
+			add(rng.IntN(steps), loss, host, 0, 1+rng.IntN(50))
+		}
+	}
+}
+
+// isDonor reports whether the damaged members of the group can get a good state from m, sooner or later.
+func (m *machineMember) isDonor() bool {
+	g, s := m.group, &m.state
+	// The commands after a snapshot give the present state, unless a backup was restored among them.
+	canReplay := s.hasGoodSnapshot && !m.host.run.plan.has(eventRestore)
+	isGood := !s.rotten && !s.disk.Dropped || canReplay
+	return isGood && m.founder && m.lost == nil && m.applied >= max(1, g.cutAt)
+}
+
+func (m *machineMember) hasOtherDonor() bool {
+	return slices.ContainsFunc(m.group.members, func(other *machineMember) bool { return other != m && other.isDonor() })
+}
+
+// isLastDonor reports whether a damaged member could never be repaired without m.
+func (m *machineMember) isLastDonor() bool {
+	return slices.ContainsFunc(m.group.members, func(other *machineMember) bool { return other.state.rotten }) && !m.hasOtherDonor()
 }
 
 // rot damages a member, if another one is left whose state is good, and which the logs of the damaged ones reach back to.
@@ -74,17 +102,14 @@ func (r *machineRun) rot(m *machineMember, e machineEvent) {
 		return
 	}
 	g.cutAt = max(g.cutAt, m.sim.NewestSnapshot(), m.sim.FirstIndex()-1)
-	isGood := func(other *machineMember) bool {
-		return other != m && other.founder && !other.rotten && !other.dropped && other.applied >= max(1, g.cutAt)
-	}
-	if !slices.ContainsFunc(g.members, isGood) {
+	if !m.hasOtherDonor() {
 		return
 	}
-	m.rotten = true
+	m.state.rotten = true
+	m.state.hasGoodSnapshot = m.state.hasGoodSnapshot && m.sim.Damaged() && e.what == eventRot
 	g.fetched = true
 	if e.what == eventRot {
 		m.sim.ReportDamage()
-		m.sim.LackSpace(int(e.other))
 		return
 	}
 	names, err := m.sim.SnapshotFiles()
@@ -126,7 +151,7 @@ func (r *machineRun) checkCorruptMajority(g *machineGroup) {
 	setFlawed(true)
 	for _, m := range damaged {
 		m.sim.ReportDamage()
-		m.rotten, m.host.active = true, true
+		m.state.rotten, m.host.active = true, true
 	}
 	g.fetched = true
 	for range 1 + r.plan.mostTaken/wire.TagSize {

@@ -117,7 +117,7 @@ func (t *machineTruth) checkApplied(m *machineMember) (pieces bool) {
 // observe checks the entries that m has applied, and the answers that m has given to clients.
 func (t *machineTruth) observe(m *machineMember) {
 	pieces := t.checkApplied(m)
-	if pieces && t.r.failure == nil && !m.sim.Damaged() {
+	if pieces && t.r.failure == nil && !m.sim.Damaged() && !m.sim.View().Ended {
 		t.checkRead(m, 0, "a read during a restore")
 	}
 	t.checkReplay(m)

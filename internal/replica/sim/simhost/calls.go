@@ -8,6 +8,7 @@ import (
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/internal/replica/kernel"
+	"github.com/raft/raft/internal/replica/runner"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -85,7 +86,14 @@ func (m *Member) Read(now time.Duration) *Call {
 
 // ReadStale reports whether replica.Member.ReadStale would return at once.
 func (m *Member) ReadStale(now, maxAge time.Duration) bool {
-	return m.err == nil && !m.Damaged() && m.fresh.Within(host.Moment{Steady: now}, maxAge)
+	return m.err == nil && !m.Damaged() && m.fresh.Within(host.Moment{Steady: now}, maxAge) && m.show() == nil
+}
+
+// show returns why a read of the program does not get to see the state, or nil.
+func (m *Member) show() error {
+	ctx := context.Background()
+	m.runner.RLockBefore(ctx, nil) // never waits, because the runner is between two batches
+	return m.runner.SeeLocked(ctx, runner.ForProgram, func() {})
 }
 
 // Lead asks the leader to hand leadership to a member.
@@ -129,6 +137,7 @@ func (c *Call) Done() (done bool, result any, err error) {
 	case engine.CallRead:
 		if c.call.Leads.Term == 0 && !c.call.Managing {
 			c.member.fresh.Note(host.Moment{Steady: c.asked})
+			return true, nil, c.member.show()
 		}
 	}
 	return true, nil, nil

@@ -14,14 +14,13 @@ func (m *Member) ReportDamage() {
 	m.observed.floor = max(m.observed.floor, m.Seen().Index)
 }
 
-// LackSpace lets the next n calls of Restore fail as on a full disk. The member must be damaged.
-func (m *Member) LackSpace(n int) { m.observed.cramped = n }
-
-// FailSync lets the next Sync fail, as an fsync does that drops its data.
-func (m *Member) FailSync() { m.observed.failsSync = true }
-
-// FixDisk ends the faults of LackSpace and FailSync.
-func (m *Member) FixDisk() { m.observed.cramped, m.observed.failsSync = 0, false }
+// noteDamage lets the table of calls expect a repair, if the runner does.
+func (m *Member) noteDamage() {
+	if m.Damaged() {
+		m.observed.calls.Damage()
+		m.observed.failed = false
+	}
+}
 
 // SetFlawed is like replica.Member.ReportFlaw, for a cause that may pass. A flawed member gives its state to no other.
 func (m *Member) SetFlawed(flawed bool) {

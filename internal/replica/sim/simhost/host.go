@@ -155,7 +155,7 @@ func (h *Host) Start(o MemberOptions) (*Member, error) {
 		machine: machine, host: h, worker: launch.Worker, release: launch.Release, summaryAt: -1,
 		observed: observe(machine.Hosted(), machine.NewResult, o.Synced), slots: host.NewLimit(host.MaxCalls),
 	}
-	m.observed.dropped = cmp.Or(o.Dropped, new(false))
+	m.observed.disk = cmp.Or(o.Disk, &Disk{})
 	m.observed.now = o.Now
 	if o.Now == nil {
 		m.observed.now = func() time.Duration { return 0 }
@@ -169,9 +169,7 @@ func (h *Host) Start(o MemberOptions) (*Member, error) {
 		return nil, private.Reveal(err)
 	}
 	m.log, m.applied, m.runner = h.kernel.Log().Group(o.Group), m.group.Handed(), runner.Of(m.group)
-	if m.Damaged() {
-		m.observed.calls.Damage()
-	}
+	m.noteDamage()
 	hard, _, _ := m.log.InitialState() // an error ends the member
 	m.commitAtStart = hard.GetCommit()
 	h.members[m.group] = m

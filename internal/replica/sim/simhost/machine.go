@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/raft/raft/internal/replica/runner"
@@ -23,11 +22,9 @@ type observedMachine struct {
 	ran   []executed
 	at    uint64 // the index of the last call of At
 	floor uint64 // the index of the state when it was last damaged
-	// cramped is the number of the next calls of Restore that lack disk space.
-	cramped int
-	// dropped is MemberOptions.Dropped. failsSync: the next Sync fails.
-	dropped   *bool
-	failsSync bool
+	disk  *Disk
+	// failed: the disk has failed a call that leaves the state unusable, and no repair has begun since.
+	failed bool
 	// synced is called after each Sync of a state machine that keeps its state on disk.
 	synced func()
 	// newResult returns a pointer to a variable for a result.
@@ -95,13 +92,10 @@ func (m *observedMachine) Restore(r io.Reader) error {
 	if m.at < m.floor {
 		m.misused(errors.New("a damaged state is replaced by an older one"))
 	}
-	if m.cramped > 0 {
-		m.cramped--
-		defer m.calls.Damage()
-		return m.calls.Do(calltable.Restore, func() error { return syscall.ENOSPC })
-	}
-	*m.dropped = false
-	return m.calls.Do(calltable.Restore, func() error { return m.AnyMachine.Restore(r) })
+	return m.replace(calltable.Restore, func() error {
+		m.disk.Dropped = false
+		return m.AnyMachine.Restore(r)
+	})
 }
 
 func (m *observedMachine) Snapshot() (func(io.Writer) error, error) {
@@ -143,7 +137,11 @@ func (d observedDisk) Applied() (index uint64, err error) {
 }
 
 func (d observedDisk) Commit(index uint64) error {
-	return d.machine.calls.Do(calltable.CommitOf(index), func() error { return d.Persistent.Commit(index) })
+	commit := func() error { return d.Persistent.Commit(index) }
+	if index == 0 {
+		return d.machine.replace(calltable.Clear, commit)
+	}
+	return d.machine.write(calltable.Commit, commit)
 }
 
 func (d observedDisk) Sync() error {
@@ -155,12 +153,8 @@ func (d observedDisk) Sync() error {
 	case job.unwritten != nil && *job.unwritten:
 		m.misused(errors.New("the function of Snapshot waits for Sync, which may need a lock that Snapshot has taken"))
 	}
-	if m.failsSync {
-		m.failsSync, *m.dropped = false, true
-		return m.calls.Do(calltable.Sync, func() error { return syscall.EIO })
-	}
-	err := m.calls.Do(calltable.Sync, d.Persistent.Sync)
-	if err == nil && !*m.dropped {
+	err := m.write(calltable.Sync, d.Persistent.Sync)
+	if err == nil && !m.disk.Dropped {
 		m.synced()
 	}
 	return err

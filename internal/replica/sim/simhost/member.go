@@ -35,8 +35,8 @@ type MemberOptions struct {
 	// when such a state machine has made its state durable.
 	Dir    string
 	Synced func()
-	// Dropped outlives the process, and may be nil. It is set from a failed Sync to the next Restore. No Sync has an effect meanwhile.
-	Dropped *bool
+	// Disk may be nil if the state machine has no faults.
+	Disk *Disk
 	// SnapshotBytes: the member takes a snapshot after this many bytes of commands.
 	SnapshotBytes int64
 	Random        *rand.Rand
@@ -196,7 +196,10 @@ func (m *Member) runTasks() {
 	damaged := m.Damaged()
 	m.runner.Run()
 	if m.err == nil { // otherwise the runner was stopped, and has only failed the calls
-		m.noteHanded(damaged || m.Damaged())
+		m.noteHanded(damaged || m.Damaged() || m.observed.failed)
+	}
+	if m.observed.failed {
+		m.noteDamage()
 	}
 }
 
