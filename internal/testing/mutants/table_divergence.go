@@ -5,7 +5,6 @@ var tableDivergence = []Mutant{
 	{
 		Number: "730a", Name: "diverged-member-takes-commands", File: "internal/replica/engine/refusing.go",
 		Change:   "A diverged member proposes the commands of its program.",
-		Test:     "TestDivergedMemberGivesNoAnswers",
 		Expected: rules(Linearizability),
 		Old:      `return !isOfOperator(c) && refusalFor(c.Context, g.refusal()) != nil`,
 		New:      `return false`,
@@ -13,7 +12,6 @@ var tableDivergence = []Mutant{
 	{
 		Number: "730b", Name: "diverged-member-reads-locally", File: "internal/replica/runner/reads.go",
 		Change:   "A diverged member answers the reads that need no leader.",
-		Test:     "TestDivergedMemberGivesNoAnswers",
 		Expected: rules(Linearizability),
 		Old:      `err != nil && who == ForProgram {`,
 		New:      `err != nil && who == ForProgram && false {`,
@@ -33,6 +31,13 @@ var tableDivergence = []Mutant{
 		Expected: rules(Linearizability),
 		Old:      `case a.refusal == nil && index < a.wrongBefore:`,
 		New:      `case false:`,
+	},
+	{
+		Number: "730e", Name: "diverged-member-answers", File: "internal/replica/engine/refusing.go",
+		Change:   "A diverged member reports that, and goes on answering all calls.",
+		Expected: rules(Linearizability),
+		Old:      `switch g.verifying.own().Verdict {`,
+		New:      `switch comparison.Undecided {`,
 	},
 	{
 		Number: "731", Name: "divergence-is-not-stored", File: "internal/replica/engine/verifying.go",

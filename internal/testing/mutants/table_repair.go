@@ -77,7 +77,6 @@ var tableRepair = []Mutant{
 		Number: "213e", Name: "late-restore-skips-the-discarded-commands", File: "internal/replica/runner/repair.go",
 		Change:   "A member that restores its snapshot at a later attempt does not apply the commands that it has discarded since.",
 		Expected: rules(SingleCopy, Linearizability),
-		Test:     "TestMendThatLacksDiskSpaceRepeatsOnlyTheRestore",
 		Old:      "next := info.Index + 1; next <= task.Last;",
 		New:      "next := info.Index + 1; false;",
 	},

@@ -75,6 +75,8 @@ func (r *machineRun) performIn(m *machineMember, e machineEvent) {
 		m.sim.Lead(e.other)
 	case eventRot, eventSpoil:
 		r.rot(m, e)
+	case eventDiverge:
+		r.diverge(m, e)
 	case eventFail:
 		r.failCalls(m, e)
 	case eventHang:

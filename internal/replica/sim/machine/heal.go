@@ -26,6 +26,7 @@ func (r *machineRun) heal() {
 		}
 	}
 	r.endFaults()
+	r.repairDivergence()
 	r.waitUntil(r.atRest, "elect a leader and catch up after all faults have ended")
 	for _, g := range r.running() {
 		for _, m := range g.members {

@@ -106,6 +106,11 @@ func (t *Test) Simulate(seed uint64) *Broken {
 			return f
 		}
 	}
+	if seed%divergenceEvery == 6 {
+		if f := t.run(newDivergencePlan(seed)); f != nil {
+			return f
+		}
+	}
 	if f := t.run(newPlan(seed)); f != nil || seed%peersEvery != 0 {
 		return f
 	}

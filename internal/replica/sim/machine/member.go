@@ -120,7 +120,7 @@ func (r *machineRun) optionsWith(m *machineMember, members map[uint64]string, jo
 		Group: m.group.id, Members: members, Join: join, Dir: m.dir, SnapshotBytes: r.plan.snapshotBytes,
 		Random: rand.New(rand.NewPCG(r.plan.noise(m.host.id, m.host.lives, m.group.id, uint64(r.now)), 0)),
 		Now:    func() time.Duration { return time.Duration(r.now) * stepLength },
-		Disk:   m.disk(),
+		Disk:   m.disk(), MayDiverge: r.plan.has(eventDiverge),
 		Synced: func() { // the state is durable now; a power failure may lose later changes
 			if !r.closes {
 				m.synced = r.copyDir(m.dir)

@@ -16,7 +16,7 @@ const (
 	eventSpoil = "spoil" // host M is killed, the snapshot files of its member are damaged, and it starts again after N steps
 )
 
-var rotKinds = []string{eventRot, eventSpoil, eventFail}
+var rotKinds = []string{eventRot, eventSpoil, eventFail, eventDiverge}
 
 // One of rotEvery seeds has a run with these faults. The number is odd, because raftsim tests a state on disk with the even seeds.
 const rotEvery = 7

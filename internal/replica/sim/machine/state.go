@@ -113,9 +113,9 @@ func (t *machineTruth) checkSnapshot(c *machineClient) {
 	}
 }
 
-// checkAlarm checks that no member is reported as diverged. The other rules notice if one really is.
+// checkAlarm checks that no member is reported as diverged without eventDiverge. The other rules notice if one really is.
 func (r *machineRun) checkAlarm(m *machineMember, diverged bool) {
-	if diverged {
+	if diverged && !m.group.hasDiverged() {
 		r.fail(simrule.NoFalseAlarm, "%v reports that members have diverged, although all results and reads so far were right", m)
 	}
 }

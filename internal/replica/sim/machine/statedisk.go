@@ -41,6 +41,7 @@ type stateFaults struct {
 	failsUntil int
 	// rotten: the state may be damaged. hasGoodSnapshot: the member has begun to restore a good one since.
 	rotten, hasGoodSnapshot bool
+	divergence
 }
 
 var errStateDisk = errors.New("simulated fault: the state machine cannot write")
@@ -79,6 +80,7 @@ func (r *machineRun) tendState(m *machineMember) {
 	if m.sim != nil {
 		s.rotten = m.sim.Damaged()
 		s.hasGoodSnapshot = s.hasGoodSnapshot && s.rotten
+		r.checkDivergence(m)
 	}
 }
 

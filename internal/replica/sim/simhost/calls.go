@@ -93,7 +93,7 @@ func (m *Member) ReadStale(now, maxAge time.Duration) bool {
 func (m *Member) show() error {
 	ctx := context.Background()
 	m.runner.RLockBefore(ctx, nil) // never waits, because the runner is between two batches
-	return m.runner.SeeLocked(ctx, runner.ForProgram, func() {})
+	return m.runner.SeeLocked(ctx, runner.ForProgram, func() { m.answers++ })
 }
 
 // Lead asks the leader to hand leadership to a member.
@@ -133,6 +133,7 @@ func (c *Call) Done() (done bool, result any, err error) {
 	}
 	switch c.call.Kind {
 	case engine.CallCommand:
+		c.member.answers++
 		return true, c.member.machine.Value(c.call.Result), nil
 	case engine.CallRead:
 		if c.call.Leads.Term == 0 && !c.call.Managing {

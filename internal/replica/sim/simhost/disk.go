@@ -8,6 +8,8 @@ type Disk struct {
 	Fault func(calltable.Call) error
 	// Dropped is set from a failed Sync or Commit to the next Restore. No Sync has an effect meanwhile.
 	Dropped bool
+	// Taint is 0 unless the state has diverged (divergence.go). Changing it needs MemberOptions.MayDiverge.
+	Taint byte
 }
 
 func (d *Disk) fault(call calltable.Call) error {

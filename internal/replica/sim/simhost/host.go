@@ -155,7 +155,10 @@ func (h *Host) Start(o MemberOptions) (*Member, error) {
 		machine: machine, host: h, worker: launch.Worker, release: launch.Release, summaryAt: -1,
 		observed: observe(machine.Hosted(), machine.NewResult, o.Synced), slots: host.NewLimit(host.MaxCalls),
 	}
-	m.observed.disk = cmp.Or(o.Disk, &Disk{})
+	m.observed.disk, m.observed.mayDiverge = cmp.Or(o.Disk, &Disk{}), o.MayDiverge
+	if m.observed.Persistent() == nil {
+		m.observed.disk.Taint = 0
+	}
 	m.observed.now = o.Now
 	if o.Now == nil {
 		m.observed.now = func() time.Duration { return 0 }
@@ -170,6 +173,7 @@ func (h *Host) Start(o MemberOptions) (*Member, error) {
 	}
 	m.log, m.applied, m.runner = h.kernel.Log().Group(o.Group), m.group.Handed(), runner.Of(m.group)
 	m.noteDamage()
+	m.observed.restores = 0
 	hard, _, _ := m.log.InitialState() // an error ends the member
 	m.commitAtStart = hard.GetCommit()
 	h.members[m.group] = m

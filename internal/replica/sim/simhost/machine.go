@@ -25,6 +25,8 @@ type observedMachine struct {
 	disk  *Disk
 	// failed: the disk has failed a call that leaves the state unusable, and no repair has begun since.
 	failed bool
+	// mayDiverge is MemberOptions.MayDiverge.
+	mayDiverge bool
 	// synced is called after each Sync of a state machine that keeps its state on disk.
 	synced func()
 	// newResult returns a pointer to a variable for a result.
@@ -94,12 +96,12 @@ func (m *observedMachine) Restore(r io.Reader) error {
 	}
 	return m.replace(calltable.Restore, func() error {
 		m.disk.Dropped = false
-		return m.AnyMachine.Restore(r)
+		return m.AnyMachine.Restore(m.restoreTaint(r))
 	})
 }
 
 func (m *observedMachine) Snapshot() (func(io.Writer) error, error) {
-	write, err := m.calls.Take(m.AnyMachine.Snapshot)
+	write, err := m.calls.Take(func() (func(io.Writer) error, error) { return m.withTaint(m.AnyMachine.Snapshot()) })
 	if write == nil {
 		return nil, err
 	}
@@ -111,11 +113,13 @@ func (m *observedMachine) Snapshot() (func(io.Writer) error, error) {
 // Digester writes each digest at once. A run has only one goroutine, so it would hang if Apply waited for that.
 func (m *observedMachine) Digester() func() (func(io.Writer) error, error) {
 	digest := m.AnyMachine.Digester()
-	if digest == nil {
+	if digest == nil && m.mayDiverge {
+		digest = emptyDigest
+	} else if digest == nil {
 		return nil
 	}
 	return func() (func(io.Writer) error, error) {
-		return m.calls.Take(func() (func(io.Writer) error, error) { return replicasim.Eagerly(digest()) })
+		return m.calls.Take(func() (func(io.Writer) error, error) { return replicasim.Eagerly(m.withTaint(digest())) })
 	}
 }
 

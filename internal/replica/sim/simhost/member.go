@@ -37,6 +37,8 @@ type MemberOptions struct {
 	Synced func()
 	// Disk may be nil if the state machine has no faults.
 	Disk *Disk
+	// MayDiverge makes any state machine a replica.Digester, and lets Restore read Disk.Taint.
+	MayDiverge bool
 	// SnapshotBytes: the member takes a snapshot after this many bytes of commands.
 	SnapshotBytes int64
 	Random        *rand.Rand
@@ -109,6 +111,7 @@ type Member struct {
 	fresh    host.Freshness
 
 	commitAtStart uint64
+	answers       int // see Answers
 
 	slots *host.Limit
 
