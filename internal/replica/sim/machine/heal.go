@@ -55,6 +55,7 @@ func (r *machineRun) heal() {
 	}
 	r.waitUntil(r.atRest, "apply the last entries") // the balance may have moved a leader meanwhile
 	if groups := r.running(); r.failure == nil && len(groups) > 0 && r.plan.mostTaken > 0 {
+		r.checkBlackout()
 		r.checkCorruptMajority(groups[0])
 	}
 	for _, g := range r.groups {

@@ -187,7 +187,8 @@ func (r *machineRun) crash(h *machineHost, power bool, down int) {
 	noise := r.plan.noise(h.id, h.lives, 1)
 	h.fs.PowerFailure(rand.New(rand.NewPCG(noise, 0)), float64(noise%3)/2)
 	for _, m := range h.members {
-		if r.persistent && !r.closes && r.plan.noise(h.id, h.lives, 6, m.group.id)%2 != 0 {
+		losesCommits := m.state.disk.Dropped || r.plan.noise(h.id, h.lives, 6, m.group.id)%2 != 0
+		if r.persistent && !r.closes && losesCommits {
 			m.dir = r.copyDir(m.synced)
 		}
 	}

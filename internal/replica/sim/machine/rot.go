@@ -29,6 +29,7 @@ func newRotPlan(seed uint64) *machinePlan {
 	p := newPlan(seed)
 	p.mostTaken = 1 + int64(p.noise(62)%(mostTakenCommands*wire.TagSize))
 	rng := rand.New(rand.NewPCG(seed, 61))
+	p.snapshotBytes = 1 + p.snapshotBytes>>rng.IntN(5) // a log that was never cut can replace any state
 	p.events = slices.DeleteFunc(p.events, func(e machineEvent) bool {
 		return slices.Contains([]string{eventWipe, eventDamage, eventImage, eventRevert, eventRemove, eventReplace, eventObserver}, e.what)
 	})
@@ -56,10 +57,13 @@ func (p *machinePlan) addRot(rng *rand.Rand, at int, losses []string) {
 	hosts := p.foundersOf(group)
 	rng.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })
 	struck := 1 + rng.IntN(len(hosts))
-	rots, failing, steps := rng.IntN(4) > 0, drawFailingCalls(rng), 1+rng.IntN(600)
+	rots, failing, steps := rng.IntN(4) > 0, drawFailingCalls(rng), 1+rng.IntN(1000)
 	for _, host := range hosts[:struck] {
 		if !rots || rng.IntN(4) > 0 {
 			add(0, eventFail, host, failing, steps)
+		}
+		for range rng.IntN(4) { // each calls Sync, and may cut the log
+			add(rng.IntN(2*steps), eventSnapshot, host, 0, 0)
 		}
 		if rots {
 			add(0, rotKinds[rng.IntN(3)/2], host, 0, 1+rng.IntN(50))
@@ -69,10 +73,10 @@ func (p *machinePlan) addRot(rng *rand.Rand, at int, losses []string) {
 			add(rng.IntN([]int{80, 2 * steps}[rng.IntN(2)]), crash, host, rng.Uint64N(25), 1+rng.IntN(50))
 		}
 	}
-	if rots && rng.IntN(2) == 0 {
+	if rots && rng.IntN(3) > 0 {
 		loss := losses[rng.IntN(len(losses))]
 		for _, host := range hosts[min(struck, len(hosts)-1):] {
-			add(rng.IntN(steps), loss, host, 0, 1+rng.IntN(50))
+			add(steps-rng.IntN(1+steps/2), loss, host, 0, 1+rng.IntN(50))
 		}
 	}
 }
@@ -129,6 +133,9 @@ func (r *machineRun) rot(m *machineMember, e machineEvent) {
 // checkCorruptMajority damages all voters but the leader, while no member can supply a snapshot. They must store more
 // than the limit of their logs. Then a snapshot is available, and must repair even a member whose log is full.
 func (r *machineRun) checkCorruptMajority(g *machineGroup) {
+	if r.failure != nil {
+		return
+	}
 	v := g.newest()
 	leader := g.member(v.Lead)
 	var damaged, flawed []*machineMember

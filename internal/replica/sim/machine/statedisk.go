@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"syscall"
 
 	"github.com/raft/raft/internal/replica/sim/calltable"
@@ -88,4 +89,15 @@ func (r *machineRun) tendState(m *machineMember) {
 func (r *machineRun) restartLater(m *machineMember) {
 	const mostSteps, salt = 100, 65
 	m.startAt = r.now + int(r.plan.noise(uint64(r.now), m.host.id, salt)%mostSteps)
+}
+
+// checkBlackout cuts the power of all hosts. Only that shows whether the members rely on data that never became durable.
+func (r *machineRun) checkBlackout() {
+	groups := r.running()
+	for _, h := range r.hosts {
+		r.crash(h, true, 1)
+	}
+	r.waitUntil(func() bool {
+		return !slices.ContainsFunc(groups, func(g *machineGroup) bool { return g.newest().Lead == 0 || g.stranded() }) && r.atRest()
+	}, "recover from a power failure of all hosts")
 }
