@@ -11,6 +11,8 @@ type commits struct {
 	// measured comes from the batches of at most one command, and inferred from the plateau.
 	measured, inferred time.Duration
 	plateau            plateau
+	// quickest is the shortest Commit since the last one without commands, that one included.
+	quickest time.Duration
 }
 
 // An inferred time starts at this fraction, and doubles with each batch that confirms it. It lets the batches grow.
@@ -20,9 +22,7 @@ const firstStep = 16
 func (c *commits) fixed() time.Duration { return max(c.measured, c.inferred) }
 
 func (c *commits) note(b Batch) {
-	if b.Commands <= 1 || b.Commit < c.measured {
-		c.measured = max(b.Commit, c.measured*7/8)
-	}
+	c.measure(b)
 	if b.Commands == 0 {
 		return
 	}
@@ -31,6 +31,22 @@ func (c *commits) note(b Batch) {
 		c.inferred = min(shown, max(shown/firstStep, 2*c.inferred))
 	} else {
 		c.inferred = min(b.Commit, c.inferred/2)
+	}
+}
+
+// measure updates c.measured. The time of a single command may be its own work in Commit. That mistake would last,
+// because it lets the batches grow. So each larger batch takes off what one of its commands has added.
+//
+// A command alone takes 150 ms, and then 11 take 1,650 ms. Each has added 150 ms, so the disk may be as quick as ever.
+func (c *commits) measure(b Batch) {
+	if b.Commit > 0 && (b.Commands == 0 || c.quickest == 0 || b.Commit < c.quickest) {
+		c.quickest = b.Commit
+	}
+	if b.Commands <= 1 || b.Commit < c.measured {
+		c.measured = max(b.Commit, c.measured*7/8)
+	} else if c.measured > c.quickest {
+		each := (b.Commit - c.measured) / time.Duration(b.Commands-1)
+		c.measured = max(c.quickest, c.measured-each)
 	}
 }
 

@@ -34,6 +34,10 @@ func TestBatchSizesTellASlowDiskFromDearCommands(t *testing.T) {
 		"equal sizes show nothing":   {batchesOf(300*ms, 0, slices.Repeat([]int{4}, 20)...), 0},
 		"nor do a few batches":       {slow[:plateauBatches-1], 0},
 		"the disk is quick again":    {slices.Concat(slow, batchesOf(ms, 0, 4)), ms},
+		"one dear command alone":     {batchesOf(ms, 150*ms, 0, 1, 11), ms},
+		"a dearer one":               {slices.Concat(batchesOf(ms, 0, 0), batchesOf(ms, 400*ms, 1), batchesOf(ms, 80*ms, slices.Repeat([]int{80}, 6)...)), ms},
+		"one alone on a slow disk":   {slices.Concat(batchesOf(ms, 0, 0), batchesOf(300*ms, 0, 1, 80, 80)), 300 * ms},
+		"that has always been slow":  {batchesOf(300*ms, 80*ms, 0, 1, 80, 80, 80), 300 * ms},
 		"larger batches take longer": {slices.Concat(slow, batchesOf(0, 80*ms, 80, 40, 20)), 300 * ms / 8},
 	} {
 		var m Meter
