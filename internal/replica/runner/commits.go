@@ -27,9 +27,9 @@ type diskMachine struct {
 	unsynced atomic.Pointer[unsynced]
 }
 
-func (d *diskMachine) commit(index uint64) error {
-	began := time.Now()
-	defer func() { d.took = time.Since(began) }()
+func (r *Runner) commit(index uint64) error {
+	d, began := r.disk, r.clock()
+	defer func() { d.took = r.clock() - began }()
 	err := call("Commit", func() error { return d.Commit(index) })
 	if err == nil {
 		d.committed = index

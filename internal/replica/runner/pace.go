@@ -107,7 +107,7 @@ func (r *Runner) measure(began, locked time.Duration, steps uint64) {
 	ended := r.clock()
 	b := admission.Batch{Commands: int(r.steps.Load() - steps), Reads: locked - began, Apply: ended - locked}
 	r.delayedByReads = b.Reads > b.Apply
-	if r.disk != nil && r.simulated == nil {
+	if r.disk != nil {
 		b.Commit = min(b.Apply, r.disk.took)
 		b.Apply -= b.Commit
 	}

@@ -484,7 +484,7 @@ func (r *Runner) applyAll(t *engine.Task) (err error) {
 		return nil
 	}
 	r.doing.Store(doingCommit)
-	if err := r.disk.commit(e.Index); err != nil {
+	if err := r.commit(e.Index); err != nil {
 		return fmt.Errorf("replica: committing up to index %d: %w", e.Index, r.noteLoss(r.noteFailedWrite(err)))
 	}
 	return r.corruptionFor(t)

@@ -209,6 +209,39 @@ var tableHealth = []Mutant{
 		New:      `min(b.Commit, c.inferred)`,
 	},
 	{
+		Number: "368f", Name: "two-dear-commands-pass-for-a-slow-disk", File: "internal/replica/admission/commits.go",
+		Change:   "Two slow probes prove a slow disk, which prevents the next probe. An import then outlasts the deadlines of other callers for good.",
+		Expected: rules(Progress),
+		Old:      "	c.measure(b)\n	if b.Commands == 0 {\n",
+		New: `	showsFixed := b.Commands <= 1
+	if b.Commands == 1 && c.long >= dearBatches {
+		slow := b.Commit >= c.last/2
+		showsFixed, c.suspected = slow && c.suspected, slow && !c.suspected
+	}
+	if showsFixed || b.Commit < c.measured {
+		c.measured = max(b.Commit, c.measured*7/8)
+	}
+	c.last = b.Commit
+	if true {
+`,
+		Also: append([]Replacement{probeBatch}, probeMeter...),
+	},
+	{
+		Number: "368g", Name: "probe-delays-a-burst", File: probeBatch.File,
+		Change:   "A probe, a batch of one command, follows three long commits. All other callers wait for one more slow Commit.",
+		Expected: rules(Progress),
+		Old:      probeBatch.Old,
+		New:      probeBatch.New,
+		Also:     probeMeter,
+	},
+	{
+		Number: "368h", Name: "one-dear-command-passes-for-a-slow-disk", File: "internal/replica/admission/commits.go",
+		Change:   "The work of a command that had a Commit to itself counts as the disk's time, for as long as an import goes on.",
+		Expected: rules(Progress),
+		Old:      `} else if c.measured > c.quickest {`,
+		New:      `} else if false {`,
+	},
+	{
 		Number: "369a", Name: "stop-is-not-announced", File: "internal/replica/engine/survey.go",
 		Change:   "Several members get the permission to stop at the same time.",
 		Expected: rules(TrueStatus),
@@ -223,3 +256,20 @@ var tableHealth = []Mutant{
 		New:      `chosen(m)`,
 	},
 }
+
+// probeMeter lets the Meter ask for a batch of one command after a few long commits.
+var probeMeter = []Replacement{
+	{"internal/replica/admission/commits.go", "type commits struct {\n", "type commits struct {\n	long int\n	last time.Duration\n	suspected bool\n"},
+	{"internal/replica/admission/meter.go", "type Cost struct {\n", "type Cost struct {\n	probes bool\n"},
+	{"internal/replica/admission/meter.go", "	commits commits\n", "	commits commits\n	probes atomic.Bool\n"},
+	{"internal/replica/admission/meter.go", "	return Cost{\n", "	return Cost{\n		probes: m.probes.Load(),\n"},
+	{"internal/replica/admission/meter.go", "	m.commits.note(b)\n", `	m.commits.note(b)
+	if m.commits.long++; b.Commands <= 1 || b.Commit <= patientPlenty+windowPauses*m.commits.fixed() {
+		m.commits.long = 0
+	}
+	m.probes.Store(m.commits.long >= dearBatches)
+`},
+}
+
+// probeBatch grants that request.
+var probeBatch = Replacement{"internal/replica/admission/batches.go", "	fitting := func(", "	if c.probes {\n		return 1\n	}\n	fitting := func("}

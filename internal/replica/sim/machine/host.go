@@ -123,7 +123,7 @@ func (r *machineRun) hostOptions(h *machineHost) simhost.Options {
 		ID: h.id, DirID: fmt.Sprintf("%s-%d-%d", r.name, h.id, h.lives), Address: r.ownAddress(h), Version: h.version,
 		Run: fmt.Sprint(h.lives), Program: h.lives, Priority: r.plan.priorityOf(h.id),
 		FS: h.fs, Many: !h.single, Workers: r.plan.workers(), Rests: r.plan.rests, Neighbour: &h.neighbour,
-		SlowReads: r.plan.slowReads, MostTaken: r.plan.mostTaken,
+		SlowReads: r.plan.slowReads, MostTaken: r.plan.mostTaken, LargeBatches: r.plan.has(loadKinds...),
 		Dial: func(address string) *simhost.Host {
 			if to := r.reach(h, address); to != nil {
 				to.active = true

@@ -106,6 +106,11 @@ func (t *Test) Simulate(seed uint64) *Broken {
 			return f
 		}
 	}
+	if isLoadSeed(seed) {
+		if f := t.run(newLoadPlan(seed)); f != nil {
+			return f
+		}
+	}
 	if seed%divergenceEvery == 6 {
 		if f := t.run(newDivergencePlan(seed)); f != nil {
 			return f

@@ -36,7 +36,16 @@ func (s *sumOnDisk) Commit(index uint64) error {
 	return os.WriteFile(s.file, data, 0o600)
 }
 
-func TestDamagedMembersAreMended(t *testing.T) {
+func TestDamagedMembersAreMended(t *testing.T) { runPlans(t, tier.Size[uint64](4, 300), newRotPlan) }
+
+func TestDivergedMembersGiveNoAnswers(t *testing.T) {
+	runPlans(t, tier.Size[uint64](4, 100), newDivergencePlan)
+}
+
+func TestLongLoadsAreServed(t *testing.T) { runPlans(t, tier.Size[uint64](1, 20), newLoadPlan) }
+
+// runPlans runs the first seeds of one kind of plan. It reads each plan from its schedule, as the repetition of a failure does.
+func runPlans(t *testing.T, seeds uint64, draw func(seed uint64) *machinePlan) {
 	tier.Slow(t)
 	race.Skip(t)
 	inMemory, err := NewTest[*sum, int, int](func(string) *sum { return &sum{} }, t.TempDir())
@@ -45,11 +54,13 @@ func TestDamagedMembersAreMended(t *testing.T) {
 	require.NoError(t, err)
 	inMemory.Read = func(m any) any { return m.(*sum).Total }
 	onDisk.Read = func(m any) any { return m.(*sumOnDisk).Total }
-	for seed := range tier.Size[uint64](4, 300) {
+	for seed := range seeds {
 		test := []*Test{inMemory, onDisk}[seed%2]
 		test.Command = func(r *rand.Rand) any { return r.IntN(1000) }
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			if f := test.run(newRotPlan(seed)); f != nil {
+			f, err := test.Repeat(draw(seed).text(func(uint64) string { return "" }))
+			require.NoError(t, err)
+			if f != nil {
 				t.Errorf("%s: %s", f.Rule, f.Detail)
 			}
 		})

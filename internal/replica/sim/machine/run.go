@@ -43,6 +43,9 @@ const (
 
 func (t *Test) run(p *machinePlan) *Broken {
 	t.avoidWaiting()
+	if p.has(loadKinds...) {
+		return t.newLoadRun(p).perform()
+	}
 	if p.peers {
 		return t.newPeersRun(p).perform()
 	}

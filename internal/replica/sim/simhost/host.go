@@ -53,6 +53,8 @@ type Options struct {
 	VerifyTicks uint64
 	// MostTaken takes the place of the 16 MiB by which the log of a damaged member usually grows, unless it is 0.
 	MostTaken int64
+	// LargeBatches gives the state machines as many entries at once as on a real host.
+	LargeBatches bool
 	// Neighbour is a group that does not run, but has entries in the host's log. nil means none.
 	Neighbour *Neighbour
 	// SlowReads lets the caller perform a leader's reads of old entries: see Host.TakeFetches. Otherwise they take no time.
@@ -113,13 +115,20 @@ func Open(machines replicasim.Machines, o Options) (*Host, error) {
 		MostSaving:    1, // one snapshot at a time, so that even the few simulated groups must queue
 		LeastRetained: 1, // so that the few simulated commands reach the limit
 		MostTaken:     o.MostTaken,
-		ApplyBudget:   1 << 10, // so that the few simulated groups use it up
+		ApplyBudget:   o.applyBudget(),
 		Checked:       true,
 	})
 	if !o.Unasked {
 		k.Bootstrap()
 	}
 	return h, nil
+}
+
+func (o *Options) applyBudget() int64 {
+	if o.LargeBatches {
+		return 0 // the default
+	}
+	return 1 << 10 // so that the few simulated groups use it up
 }
 
 func (o *Options) cacheSize() int64 {

@@ -34,6 +34,9 @@ type observedMachine struct {
 	// A command takes the time `cost`. It is executed at once, and the machine then counts as busy.
 	now             func() time.Duration
 	cost, busyUntil time.Duration
+	// spendsTime: the machine itself advances busyUntil, and waits for that time (busy.go).
+	spendsTime bool
+	batches    batchChecker
 
 	calls  *calltable.Checker
 	misuse error // the first call that has broken the table
@@ -67,7 +70,10 @@ func (m *observedMachine) clock() time.Duration {
 func (m *Member) SetCost(d time.Duration) { m.observed.cost = d }
 
 // IsBusy reports whether the time for the executed commands has yet to pass.
-func (m *Member) IsBusy() bool { return m.observed.cost > 0 && m.observed.now() < m.observed.busyUntil }
+func (m *Member) IsBusy() bool {
+	o := m.observed
+	return (o.cost > 0 || o.spendsTime) && o.now() < o.busyUntil
+}
 
 func (m *observedMachine) misused(err error) { m.misuse = cmp.Or(m.misuse, err) }
 
@@ -145,6 +151,7 @@ func (d observedDisk) Commit(index uint64) error {
 	if index == 0 {
 		return d.machine.replace(calltable.Clear, commit)
 	}
+	defer d.machine.batches.commit(index)
 	return d.machine.write(calltable.Commit, commit)
 }
 

@@ -117,6 +117,7 @@ type Member struct {
 
 	mustRun bool            // the runner has tasks
 	given   []*raftpb.Entry // the entries in the runner's tasks
+	running *coroutine      // nil unless the runner waits for the time of its machine
 	tidy    []tidyJob
 	// later are tasks that the runner has not got yet. See submit.
 	later []engine.Task
@@ -149,6 +150,9 @@ func (m *Member) submit(t engine.Task) {
 
 func (m *Member) give(t engine.Task) {
 	m.given = append(m.given, t.Entries...)
+	if m.observed.spendsTime {
+		m.observed.batches.give(&t, m.group.Handed())
+	}
 	if a := t.Assemble; a != nil {
 		// The last piece counts as given. After a crash, the member may start from the file, and never apply that entry.
 		if last, err := a.Log.Entries(a.Info.Index, a.Info.Index+1, 1); err == nil { // the runner gets the error, too
@@ -182,6 +186,10 @@ func (m *Member) Run(k Kind) error {
 		m.observed.perform(&job)
 		return nil
 	}
+	if m.observed.spendsTime {
+		m.runTimed()
+		return nil
+	}
 	m.runTasks()
 	for len(m.later) > 0 {
 		m.give(m.later[0])
@@ -209,8 +217,16 @@ func (m *Member) runTasks() {
 // noteHanded records the entries that the state machine was given. For each command, it records
 // whether the machine has executed it, and the result.
 func (m *Member) noteHanded(damaged bool) {
+	m.noteEntries(m.given, damaged)
+	m.given, m.observed.ran = m.given[:0], nil
+	if len(m.later) == 0 {
+		m.applied = m.group.Handed()
+	}
+}
+
+func (m *Member) noteEntries(entries []*raftpb.Entry, damaged bool) {
 	ran := m.observed.ran
-	for _, e := range m.given {
+	for _, e := range entries {
 		entry := Entry{Index: e.Index, Term: e.Term, Tag: wire.TagOf(e), Damaged: damaged}
 		if wire.IsCommand(e) {
 			entry.IsCommand, entry.Command = true, e.Data[wire.TagSize:]
@@ -223,10 +239,7 @@ func (m *Member) noteHanded(damaged bool) {
 		m.handed = append(m.handed, entry)
 		m.applied = e.Index
 	}
-	m.given, m.observed.ran = m.given[:0], m.observed.ran[:0]
-	if len(m.later) == 0 {
-		m.applied = m.group.Handed()
-	}
+	m.observed.ran = ran
 }
 
 // Handed returns the entries that the state machine was given since the last call.
@@ -262,7 +275,10 @@ func (m *Member) tickStopping() bool {
 }
 
 // Close closes the state machine. It does not change the disk.
-func (m *Member) Close() { m.machine.Close() }
+func (m *Member) Close() {
+	m.machine.Close()
+	m.abort()
+}
 
 // Ended returns the reason why the member has ended, or nil while any part of it still runs.
 func (m *Member) Ended() error {

@@ -1,0 +1,163 @@
+package machine
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/raft/raft/internal/testing/simrule"
+)
+
+// This file has the rule of progress under load. It follows docs/program/calls.md#overload, and judges each minute:
+//
+//   - Most users are served if their timeout is as long as the manual advises, and the cluster is settled.
+//   - An import in a settled cluster keeps the state machines busy for most of the time.
+//
+// Besides, no command waits for a needless Commit: see simhost.Member.NeedlessCommit.
+
+const (
+	// tripTime is the longest time from a proposal until the member has heard of its commit, and has stored the entry.
+	tripTime = 200 * time.Millisecond
+	// The manual lets some calls time out whenever an overload starts. That happens again if a state machine runs out of
+	// work after cheap commands. So a minute is bad only if it exceeds both these limits.
+	mostFailedPercent, mostFailedCalls = 50, 10
+	// The manual promises no share of the capacity if Commit is slow. Up to quickCommit, it is not.
+	leastBusyPercent, quickCommit = 50, 20 * time.Millisecond
+)
+
+// conditions are the present settings of the load.
+type conditions struct {
+	users, importers machineEvent
+	timeout          int
+	commit, meanWork time.Duration
+	deferred         bool
+	spread           int
+	// These are the shortest and the longest time of eventCommits so far.
+	quickest, slowest time.Duration
+}
+
+func (c *conditions) set(e machineEvent) {
+	switch e.what {
+	case eventUsers:
+		c.users = e
+	case eventImport:
+		c.importers = e
+	case eventTimeout:
+		c.timeout = e.length
+	case eventCommits:
+		c.commit = time.Duration(e.other) * time.Millisecond
+		if c.slowest == 0 {
+			c.quickest = c.commit
+		}
+		c.quickest, c.slowest = min(c.quickest, c.commit), max(c.slowest, c.commit)
+	case eventWork:
+		c.meanWork, c.deferred, c.spread = time.Duration(e.other)*time.Millisecond, e.member == 1, e.length
+	}
+}
+
+func (c *conditions) drawWork(rng *rand.Rand) time.Duration {
+	switch {
+	case c.spread == exponentialWork:
+		return time.Duration(rng.ExpFloat64() * float64(c.meanWork))
+	case c.spread == rarelyDearWork && rng.IntN(dearOneIn) == 0:
+		return dearOneIn * c.meanWork / 2
+	case c.spread == rarelyDearWork:
+		return dearOneIn * c.meanWork / (2 * (dearOneIn - 1))
+	}
+	return c.meanWork
+}
+
+// dearWork returns about the 99th percentile of drawWork.
+func (c *conditions) dearWork() time.Duration {
+	return c.meanWork * [workSpreads]time.Duration{evenWork: 10, exponentialWork: 46, rarelyDearWork: 10 * dearOneIn / 2}[c.spread] / 10
+}
+
+// leastTimeout returns the steps that the manual advises for a user, with or without an import.
+// A Commit counts with the work of one command. How many more it takes is up to the member.
+func (c *conditions) leastTimeout(imports bool) int {
+	commit := c.slowest + time.Duration(c.users.other)*userWork
+	latency := tripTime + 2*commit
+	if imports {
+		commit += c.dearWork()
+		latency = 50*time.Millisecond + tripTime + 13*commit
+	}
+	least := latency * 3 / 2
+	if varies := c.slowest > c.quickest || imports && c.spread != evenWork; varies {
+		least = max(least, 20*commit)
+	}
+	return int(least / stepLength)
+}
+
+// loadProgress is the tally of the present minute.
+type loadProgress struct {
+	// The cluster cannot settle before the step disturbedUntil. It has been settled since settledAt, unless that is earlier.
+	disturbedUntil, settledAt int
+	// imported: there has been an import, so members may have learned of its costs.
+	imported       bool
+	judged, failed int
+	lastErr        error
+	// importSteps counts the settled steps of an import, and importWork is what its calls have got done in them.
+	importSteps int
+	importWork  time.Duration
+}
+
+func (p *loadProgress) isSettled() bool { return p.settledAt >= p.disturbedUntil }
+
+// unsettle notes a fault that lasts for some steps, or the start of an overload.
+func (r *loadRun) unsettle(steps int) {
+	r.progress.disturbedUntil = max(r.progress.disturbedUntil, r.now+steps+progressSteps)
+}
+
+// hasSettled reports whether the calls from before the last disturbance have ended, and no member lags.
+func (r *loadRun) hasSettled() bool {
+	const lagSteps = 100
+	since, index := r.progress.disturbedUntil, r.group.truth.highestAt(r.now-lagSteps)
+	return r.now >= since && (len(r.pending) == 0 || r.pending[0].sent >= since) &&
+		!slices.ContainsFunc(r.group.members, func(m *machineMember) bool {
+			return m.sim == nil || m.host.powerIn >= 0 || m.sim.Applied() < index
+		})
+}
+
+// noteEnd counts a call that has ended.
+func (r *loadRun) noteEnd(c *loadCall) {
+	p := &r.progress
+	isSettled := p.isSettled() && c.sent >= p.settledAt
+	switch {
+	case !c.isUser && c.err == nil && p.isSettled():
+		p.importWork += c.command.(job).Work
+	case c.isUser && isSettled && c.giveUp-c.sent >= r.leastTimeout(p.imported):
+		p.judged++
+		if c.err != nil {
+			p.failed, p.lastErr = p.failed+1, c.err
+		}
+	}
+}
+
+// checkProgress is called at each step.
+func (r *loadRun) checkProgress() {
+	p := &r.progress
+	p.imported = p.imported || r.workers > 0
+	if !p.isSettled() && r.hasSettled() {
+		p.settledAt = r.now
+	}
+	if p.isSettled() && r.importers.other > 0 {
+		p.importSteps++
+	}
+	for _, m := range r.group.members {
+		if m.sim != nil && m.sim.NeedlessCommit() != nil {
+			r.fail(simrule.Progress, "%v delays commands, although no deadline is at stake: %v", m, m.sim.NeedlessCommit())
+		}
+	}
+	if r.now%minuteSteps != 0 {
+		return
+	}
+	minute, busyPercent := r.now/minuteSteps, int(100*p.importWork/time.Minute)
+	switch {
+	case p.failed > mostFailedCalls && 100*p.failed > mostFailedPercent*p.judged:
+		r.failIn(r.group, simrule.Progress, "in minute %d, %d of %d calls have failed, although their timeouts were long enough: %v",
+			minute, p.failed, p.judged, p.lastErr)
+	case p.importSteps == minuteSteps && r.slowest <= quickCommit && busyPercent < leastBusyPercent:
+		r.failIn(r.group, simrule.Progress, "in minute %d, an import has used only %d %% of the state machine's time", minute, busyPercent)
+	}
+	p.judged, p.failed, p.importSteps, p.importWork = 0, 0, 0, 0
+}
