@@ -95,6 +95,9 @@ func (r *Runner) save(g *engine.Group, info *base.SnapshotInfo) {
 			}
 			return r.sync(info)
 		})
+		if err == nil && !info.Stateless {
+			err = r.savedWhole()
+		}
 		j.End(err)
 		r.event(func(e *engine.Engine) { e.Saved(g, cmp.Or(saved, info), err) })
 	})

@@ -19,7 +19,7 @@ import (
 //   - A start restores such a snapshot, and then removes the mark.
 //
 // Until another Sync succeeds, the files are no worse than after any crash: Applied names a commit that they wholly have.
-// Afterwards, it may lie beyond the dropped data. So Sync is called again only once the whole state is written, and
+// Afterwards, it may lie beyond the dropped data. So Sync is called again only once a whole snapshot is durable, and
 // markResynced says so in advance. A start that finds that mark without such a snapshot treats the state as corrupt.
 //
 // The member goes on serving meanwhile, because a full disk may strike all members at once.
@@ -29,6 +29,8 @@ type unsynced struct {
 	cause error
 	// marked: markUnsynced is durable. resynced: so is markResynced.
 	marked, resynced atomic.Bool
+	// hasWhole: so is a snapshot with the whole state.
+	hasWhole atomic.Bool
 }
 
 // unsynced returns nil unless the machine's files may lack commits.
@@ -116,12 +118,29 @@ func (r *Runner) sync(info *base.SnapshotInfo) error {
 		return r.noteLoss(r.syncFiles())
 	}
 	if u := r.unsynced(); u != nil && !u.resynced.Load() {
+		if !u.hasWhole.Load() {
+			return r.markUnsynced() // savedWhole follows
+		}
 		return r.resync(u)
 	}
 	if err := r.noteLoss(r.callSync()); err != nil {
 		return err
 	}
 	return r.markUnsynced()
+}
+
+// savedWhole is called when a snapshot with the whole state has its name. Only the first one since a failure precedes its Sync.
+// Otherwise a crash between the two would leave markResynced without a snapshot. The file stays after an error, for the next attempts.
+func (r *Runner) savedWhole() error {
+	u := r.unsynced()
+	if u == nil || u.resynced.Load() {
+		return nil
+	}
+	u.hasWhole.Store(true)
+	if err := r.Corruption(); err != nil {
+		return err
+	}
+	return r.resync(u)
 }
 
 // resync calls Sync for the first time since a failure, or again while it keeps failing.

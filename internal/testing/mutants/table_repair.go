@@ -126,6 +126,7 @@ var tableRepair = []Mutant{
 		Expected: rules(OneHistory, Recovery),
 		Old:      `if err := j.WriteState(counted); err != nil {`,
 		New:      `if err := cmp.Or(r.sync(info), j.WriteState(counted)); err != nil {`,
+		Also:     []Replacement{{"internal/replica/runner/syncs.go", `if !u.hasWhole.Load() {`, `if false {`}},
 	},
 	{
 		Number: "212a", Name: "damaged-majority-keeps-its-limit", File: "internal/replica/engine/repairing.go",

@@ -9,6 +9,19 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "the power fails while a member saves its first snapshot after a failed Sync",
+		undo:   replace("internal/replica/runner/syncs.go", `if !u.hasWhole.Load() {`, `if false {`),
+		breaks: mutants.Recovery,
+		onDisk: true,
+		schedule: `seed 1888, 1 members, snapshots after 548 bytes, idle groups rest, corrupt members take 77 bytes
+275 kill 1 0 13
+596 kill 1 0 37
+1232 fail 1 2 507
+1414 snapshot 1 0 0
+1561 power 1 3 38
+1626 snapshot 1 0 0`,
+	},
+	{
 		name:   "a distant member can demote a preferred leader",
 		undo:   replace("internal/replica/engine/leader_changes.go", `g.leader.resignedAt+memory`, `g.leader.resignedAt+2*ElectionTicks`),
 		breaks: mutants.Progress,
