@@ -6,9 +6,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/internal/sys/oserr"
@@ -24,14 +26,23 @@ import (
 type presence struct {
 	checking notify.Mutex
 	missing  atomic.Pointer[error]
+
+	// These say when a write last looked at the directory, and what it saw. Log.writing guards them.
+	lookedAt time.Time
+	dir      fs.FileInfo
 }
+
+// lookPause is the least time between two looks of writes at the directory. A look before each write would
+// cost over 5 % on a fast disk.
+const lookPause = 10 * time.Millisecond
 
 // CheckFiles checks that a restart would still find the log. If its files or its directory were deleted, moved or
 // replaced, the error matches [ErrMissing] and [ErrFull]. [Log.Full] then returns that error too, until a check finds the
 // files again. If the directory cannot be read, CheckFiles repeats its last result.
 //
-// The log checks by itself only before it begins or deletes a file. So call CheckFiles every few seconds. It lists the
-// directory, and does not wait for writes. Of files that [OS] has not opened, it compares only the names.
+// If [OS] has opened the files, writes notice by themselves a change of the directory that is over 10 ms old. With other
+// files, the log checks only before it begins or deletes one, and compares only the names: call CheckFiles every few
+// seconds. It lists the directory, and does not wait for writes.
 func (l *Log) CheckFiles() error {
 	l.presence.checking.Lock()
 	defer l.presence.checking.Unlock()
@@ -50,6 +61,33 @@ func (l *Log) CheckFiles() error {
 		}
 	}
 	return l.missing()
+}
+
+// checkBeforeWrite calls CheckFiles if the directory has changed. It returns an error if the write must be refused.
+//
+// It looks at the directory, and not at the current file: once a file's times have been read, Linux updates them
+// at the next write, which makes that write a quarter slower.
+func (l *Log) checkBeforeWrite() error {
+	open, real := l.files.current().file.(osFile)
+	if !real || runtime.GOOS == "windows" { // Windows protects open files
+		return nil
+	}
+	if l.missing() == nil && time.Since(l.presence.lookedAt) < lookPause {
+		return nil
+	}
+	l.presence.lookedAt = time.Now()
+	l.stats.begin() // the disk may hang here, too
+	defer l.stats.stop()
+	before := l.presence.dir
+	now, _ := os.Stat(filepath.Dir(open.Name())) // CheckFiles judges an error
+	if l.missing() == nil && os.SameFile(before, now) && before.ModTime().Equal(now.ModTime()) {
+		return nil
+	}
+	l.presence.dir = now
+	if missing := l.CheckFiles(); l.opts.OnMissing == nil {
+		return missing
+	}
+	return nil
 }
 
 // missing returns the last result of CheckFiles.

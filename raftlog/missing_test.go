@@ -1,6 +1,7 @@
 package raftlog_test
 
 import (
+	"errors"
 	"io"
 	"log/slog"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -77,6 +79,61 @@ func TestMissingFilesRefuseTheNextFile(t *testing.T) {
 		require.ErrorIs(t, a.MakeRoom(), raftlog.ErrMissing)
 		require.NoError(t, a.Err())
 	}
+}
+
+// lookPause is the time after which a write must notice missing files.
+const lookPause = 10 * time.Millisecond
+
+func TestMissingFilesRefuseTheNextWrite(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows deletes and moves no open file")
+	}
+	for name, lose := range map[string]func(dir string) error{
+		"deleted":          os.RemoveAll,
+		"one file deleted": func(dir string) error { return os.Remove(filepath.Join(dir, "0000000001.log")) },
+		"moved":            func(dir string) error { return os.Rename(dir, dir+".old") },
+		"replaced by a copy": func(dir string) error {
+			return errors.Join(os.Rename(dir, dir+".old"), os.CopyFS(dir, os.DirFS(dir+".old")))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := filepath.Join(t.TempDir(), "log")
+			a := newAppender(t, dir, raftlog.Options{})
+			require.NoError(t, os.Chtimes(dir, time.Time{}, time.Unix(1, 0))) // the file system's clock may be coarse
+			require.NoError(t, a.append(1))
+			require.NoError(t, lose(dir))
+			time.Sleep(lookPause)
+			var entry raftlog.Batch
+			require.NoError(t, entry.Save(a.Group(1), nil, []*raftpb.Entry{{Index: 2, Term: 1}}, nil))
+			require.ErrorIs(t, a.Write(&entry), raftlog.ErrMissing)
+			var vote raftlog.Batch
+			require.NoError(t, vote.Save(a.Group(2), nil, nil, &raftpb.HardState{Term: 2, Vote: 1}))
+			require.ErrorIs(t, a.Write(&vote), raftlog.ErrMissing)
+			if strings.HasSuffix(name, "deleted") {
+				return
+			}
+			require.NoError(t, errors.Join(os.RemoveAll(dir), os.Rename(dir+".old", dir)))
+			require.NoError(t, a.Write(&entry, &vote), "the files are back")
+			require.NoError(t, a.Full())
+			require.NoError(t, a.Close())
+			require.EqualValues(t, 2, newAppender(t, dir, raftlog.Options{}).last)
+		})
+	}
+}
+
+func TestFilesThatARestartWouldFindAreNotMissing(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows moves no directory with open files")
+	}
+	dir := filepath.Join(t.TempDir(), "log")
+	a := newAppender(t, dir, raftlog.Options{})
+	require.NoError(t, errors.Join(os.Rename(dir, dir+".new"), os.Symlink(dir+".new", dir)))
+	require.NoError(t, a.append(1), "a symbolic link leads to the files")
+	require.NoError(t, os.Chmod(dir, 0))
+	time.Sleep(lookPause)
+	err := a.append(1)
+	require.NoError(t, os.Chmod(dir, 0o700))
+	require.NoError(t, err, "a failed check proves nothing")
 }
 
 // The files may go between a check and the step that relies on it.
