@@ -69,7 +69,7 @@ type Config struct {
 	TokenFile string
 	// ClientHosts are further host names that clients may use for this member. IP addresses,
 	// localhost, and the hosts in ClientAddr and this member's URL always work. With a token or
-	// with TLS for clients, every host name works.
+	// with TLS for clients, every host name works. Without TLS, peers may use these names, too.
 	ClientHosts []string
 	// Insecure allows connections from other machines without TLS, and from clients without a
 	// token or a certificate.

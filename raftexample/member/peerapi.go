@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/sys/access"
 	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/raftnode"
@@ -50,7 +51,24 @@ func (m *Member) peerHandler() http.Handler {
 		}
 		local.ServeHTTP(w, r)
 	})))
-	return m.fromCluster(withSums(mux))
+	return m.checkHost(m.fromCluster(withSums(mux)))
+}
+
+// checkHost prevents DNS rebinding. Over plain HTTP, nothing else marks a browser's GET or HEAD to its page's own
+// host name. Its other requests have the header Origin, which fromCluster refuses.
+func (m *Member) checkHost(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.TLS == nil && (r.Method == http.MethodGet || r.Method == http.MethodHead) {
+			stored := find(m.node.Members(), m.cfg.ID)
+			names := append([]string{hostOf(m.cfg.self()), hostOf(stored), m.cfg.PeerAddr}, m.cfg.ClientHosts...)
+			if host, known := access.KnownHost(r, names); !known {
+				http.Error(w, fmt.Sprintf("host name %q is not allowed: use the member's own URL, "+
+					"or start the member with that name in --client-hosts", host), http.StatusMisdirectedRequest)
+				return
+			}
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // fromCluster refuses requests that come from a browser or from a member of another cluster.

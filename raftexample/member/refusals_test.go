@@ -5,12 +5,14 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/sys/checked"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/member"
 )
@@ -68,5 +70,32 @@ func TestHostAndOriginAreChecked(t *testing.T) {
 	require.Equal(t, 421, ask(clients, "evil.example", "/status", ""))
 	require.Equal(t, 200, ask(clients, "kv.internal:80", "/status", ""))
 	require.Equal(t, 200, ask(clients, clients, "/status", ""))
-	require.Equal(t, 403, ask(peers, "evil.example", "/raftexample/v1/membership", "http://evil.example"))
+	require.Equal(t, 403, ask(peers, peers, "/raftexample/v1/membership", "http://evil.example"))
+}
+
+// After DNS rebinding, a page's GET has neither Origin nor Sec-Fetch-Site, and may have any header of ours.
+func TestPeerPortRefusesUnknownHostNames(t *testing.T) {
+	c := newCluster(t, 1, member.Config{ClientHosts: []string{"kv.internal"}})
+	c.leader()
+	ask := func(method, host, path string) int {
+		r := must.Do(http.NewRequestWithContext(t.Context(), method, c.url(1)+"/raftexample/v1"+path, nil))
+		r.Host = host
+		r.Header.Set("Raft-Cluster-Id", strconv.FormatUint(member.ClusterID("raftexample"), 16))
+		route, query, _ := strings.Cut(path, "?")
+		r.Header.Set("Raft-Sum", fmt.Sprintf("%08x", checked.Sum(fmt.Appendln(nil, method, route, query))))
+		resp := must.Do(c.client.Do(r))
+		require.NoError(t, resp.Body.Close())
+		return resp.StatusCode
+	}
+	for _, path := range []string{"/membership?member=1", "/report", "/room"} {
+		require.Equal(t, 421, ask("GET", "page.example", path), path)
+		for _, host := range []string{c.addrs[1], "localhost:1", "kv.internal"} {
+			require.Equal(t, 200, ask("GET", host, path), host)
+		}
+	}
+	require.Equal(t, 200, ask("POST", "alias.internal", "/lives?life=a&member=2"), "a browser's POST has Origin")
+
+	// The cluster may have stored another name than the member's flags.
+	c.must(204, 1, "POST", "/members/1?force=true", "http://former.internal:1")
+	require.Equal(t, 200, ask("GET", "former.internal:1", "/room"))
 }
