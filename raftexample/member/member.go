@@ -124,6 +124,7 @@ func Start(ctx context.Context, cfg Config) (_ *Member, err error) {
 	m.watchers.Go(func() { m.checkURL(watching) })
 	m.watchers.Go(func() { notify.Every(watching.Done(), movedTicks*m.cfg.TickInterval, m.lookElsewhere) })
 	m.watchers.Go(func() { notify.Every(watching.Done(), roomPause, m.room.measure) })
+	m.watchers.Go(func() { notify.Every(watching.Done(), roomPause, m.storage.CheckFiles) })
 	m.watchers.Go(func() { notify.Every(watching.Done(), roomPause, func() { m.askForRoom(watching) }) })
 	m.watchers.Go(func() { notify.Every(watching.Done(), expiryPause, m.security.warnOfExpiry) })
 	m.watchers.Go(func() { notify.Every(watching.Done(), strangerPause, m.forgetStrangers) })
@@ -242,6 +243,7 @@ func (m *Member) serve() {
 	m.forPeers.Store(mux)
 
 	m.store.Node, m.store.membersAsReached = m.node, m.membersAsReached
+	m.store.filesAreMissing = m.storage.FilesAreMissing
 	m.starting.Store(nil)
 }
 

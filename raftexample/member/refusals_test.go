@@ -5,6 +5,9 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -98,4 +101,25 @@ func TestPeerPortRefusesUnknownHostNames(t *testing.T) {
 	// The cluster may have stored another name than the member's flags.
 	c.must(204, 1, "POST", "/members/1?force=true", "http://former.internal:1")
 	require.Equal(t, 200, ask("GET", "former.internal:1", "/room"))
+}
+
+func TestMemberWithMissingLogRefusesWritesButServesBackup(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows moves no directory with open files")
+	}
+	c := newCluster(t, 1, member.Config{DiskReserve: 1})
+	c.leader()
+	c.put(1, "a", "1")
+	log := filepath.Join(c.config(1).Dir, "db", "log")
+	require.NoError(t, os.Rename(log, log+".moved"))
+	putsGet := func(status int) func() bool {
+		return func() bool { return must.Do(c.ask(1, "PUT", "/kv/b", "2")).status == status }
+	}
+	c.eventually(putsGet(507), "the member must refuse writes")
+	c.must(507, 1, "DELETE", "/kv/a", "")
+	require.Equal(t, "1", c.get(1, "a"))
+	c.must(200, 1, "GET", "/backup", "")
+
+	require.NoError(t, os.Rename(log+".moved", log))
+	c.eventually(putsGet(204), "the files are back")
 }

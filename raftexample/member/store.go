@@ -34,9 +34,15 @@ type store struct {
 	peers    *peerClient
 	// membersAsReached is Member.membersAsReached.
 	membersAsReached func() []api.Member
+	// filesAreMissing is storage.Store.FilesAreMissing.
+	filesAreMissing func() bool
 }
 
 func (s *store) Write(ctx context.Context, cmd kvstore.Command) (kvstore.Result, error) {
+	if s.filesAreMissing() { // the member keeps running, because it may hold the last copy
+		return kvstore.Result{}, fmt.Errorf("%w: the files of member %d were deleted or moved: "+
+			"take a backup before you stop it, or move them back", httpapi.ErrNoSpace, s.id)
+	}
 	if cmd.Op == kvstore.OpPut {
 		done, ok := s.room.take(len(cmd.Key) + len(cmd.Value))
 		if !ok {

@@ -44,6 +44,18 @@ func (s *Store) openLog() error {
 	return err
 }
 
+// CheckFiles checks that a restart would find the log, and logs an error if not. Call it periodically: writes
+// to deleted files succeed.
+func (s *Store) CheckFiles() {
+	if s.enter() == nil {
+		defer s.closeMu.RUnlock()
+		_ = s.log.CheckFiles() // the log keeps the result
+	}
+}
+
+// FilesAreMissing returns the last result of CheckFiles.
+func (s *Store) FilesAreMissing() bool { return errors.Is(s.log.Full(), raftlog.ErrMissing) }
+
 // logDamage turns a raftlog.DamageError into a CorruptError. It returns other errors unchanged.
 func logDamage(err error) error {
 	if damage, ok := errors.AsType[*raftlog.DamageError](err); ok {

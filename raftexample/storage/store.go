@@ -254,12 +254,15 @@ func (a applied) metadata() *raftpb.SnapshotMetadata {
 }
 
 // Room returns the number of bytes of data that the disk can still take: the free space, minus the
-// part that the store needs for its pending flushes and merges.
+// part that the store needs for its pending flushes and merges. It is 0 while files are missing.
 func (s *Store) Room() (bytes uint64, err error) {
 	if err := s.enter(); err != nil {
 		return 0, err
 	}
 	defer s.closeMu.RUnlock()
+	if s.FilesAreMissing() {
+		return 0, nil
+	}
 	usage, err := s.opts.FS.GetDiskUsage(s.opts.Dir)
 	if err != nil {
 		return 0, err
