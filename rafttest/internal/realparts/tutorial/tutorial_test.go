@@ -17,7 +17,7 @@ import (
 )
 
 func TestTutorialOnBolt(t *testing.T) {
-	testTutorial(t, "bolt", "TestBoltServesConcurrentReaders")
+	testTutorial(t, "bolt", "TestBoltServesConcurrentReaders", "TestBoltRewritesMetaPagesBeforeItsFirstCommit")
 }
 
 func TestTutorialOnPebble(t *testing.T) {

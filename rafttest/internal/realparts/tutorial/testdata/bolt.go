@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -31,6 +32,9 @@ func (s *boltState) Load() (at position, err error) {
 	if s.db, err = bbolt.Open(path, 0o600, &options); err != nil {
 		return at, fmt.Errorf("opening %s: %w", path, err)
 	}
+	if err := s.rewriteMetaPages(); err != nil {
+		return at, errors.Join(err, s.db.Close())
+	}
 	err = s.db.Update(func(tx *bbolt.Tx) error {
 		if meta := tx.Bucket(metaBucket); meta != nil {
 			return json.Unmarshal(meta.Get(positionKey), &at)
@@ -46,6 +50,18 @@ func (s *boltState) Load() (at position, err error) {
 		return at, errors.Join(err, s.db.Close())
 	}
 	return at, nil
+}
+
+// rewriteMetaPages makes the last commit durable. A commit syncs its data, and then one of the file's first two pages.
+// If that last sync has failed, only the page cache has the commit. The disk has the one before, whose pages the next
+// commit would overwrite. Another sync alone would skip the failed page.
+func (s *boltState) rewriteMetaPages() error {
+	f, err := os.OpenFile(s.db.Path(), os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(io.NewOffsetWriter(f, 0), io.NewSectionReader(f, 0, 2*int64(s.db.Info().PageSize)))
+	return errors.Join(err, f.Sync(), f.Close())
 }
 
 func (s *boltState) Close() error {

@@ -2,13 +2,17 @@ package main
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/bbolt"
 )
 
 // Each writer counts up. Its readers must see each acknowledged count, while the database grows and moves in memory.
@@ -55,4 +59,26 @@ func TestBoltSurvivesKeysThatItCannotStore(t *testing.T) {
 		require.Contains(c, string(result), "rejected")
 		require.Empty(c, c.valueOf(2, long))
 	})
+}
+
+// No test can fail a sync of a real file. So this one fails Load's transaction, and looks for a write before it.
+func TestBoltRewritesMetaPagesBeforeItsFirstCommit(t *testing.T) {
+	s := &boltState{dir: t.TempDir()}
+	_, err := s.Load()
+	require.NoError(t, err)
+	require.NoError(t, s.db.Update(func(tx *bbolt.Tx) error { return tx.Bucket(metaBucket).Put(positionKey, []byte("invalid")) }))
+	require.NoError(t, s.Close())
+	path, longAgo := filepath.Join(s.dir, "state.db"), time.Unix(1e9, 0)
+	require.NoError(t, os.Chtimes(path, longAgo, longAgo))
+	before, err := os.ReadFile(path)
+	require.NoError(t, err)
+
+	_, err = s.Load()
+	require.ErrorContains(t, err, "invalid character")
+	info, err := os.Stat(path)
+	require.NoError(t, err)
+	require.True(t, info.ModTime().After(longAgo), "the file was not written")
+	after, err := os.ReadFile(path)
+	require.NoError(t, err)
+	require.Equal(t, before, after)
 }
