@@ -16,6 +16,7 @@ import (
 
 // cluster runs the members 1 to 3 with the tutorial's default settings.
 type cluster struct {
+	id           string
 	ctx          context.Context
 	program, dir string
 	roundTrip    time.Duration
@@ -42,6 +43,11 @@ func (c *cluster) bootstrap(roundTrip time.Duration) error {
 	if roundTrip > 0 {
 		peers = addresses[3:]
 	}
+	id, err := exec.Command(c.program, "-new-cluster", "-peers", strings.Join(peers, ",")).Output()
+	if err != nil {
+		return fmt.Errorf("choosing the cluster's id: %w", err)
+	}
+	c.id = strings.TrimSpace(string(id))
 	for i, address := range peers {
 		m := &member{id: i + 1, listen: addresses[i], address: address}
 		c.members = append(c.members, m)
@@ -68,7 +74,7 @@ func freeAddresses(n int) (addresses []string, err error) {
 }
 
 func (c *cluster) command(m *member, args ...string) *exec.Cmd {
-	cmd := exec.Command(c.program, append(args, "-id", fmt.Sprint(m.id), "-dir", c.dir)...)
+	cmd := exec.Command(c.program, append(args, "-cluster", c.id, "-id", fmt.Sprint(m.id), "-dir", c.dir)...)
 	cmd.Stderr = os.Stderr
 	return cmd
 }

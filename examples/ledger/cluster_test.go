@@ -40,6 +40,7 @@ const patience, poll = time.Minute, 20 * time.Millisecond
 type cluster struct {
 	*testing.T
 	layer, dir     string
+	id             string // on the core
 	addresses, web []string
 	processes      [4]*exec.Cmd
 	clients        []ledgerpb.LedgerClient
@@ -66,7 +67,7 @@ func newCluster(t *testing.T, layer string) *cluster {
 func (c *cluster) command(i int, flags ...string) *exec.Cmd {
 	args := []string{"-dir", fmt.Sprint("data", i), "-tls", "certs/members", "-http", c.web[i], "-address", c.addresses[i]}
 	if c.layer == onCore {
-		args = append(args, "-peers", strings.Join(c.addresses[:3], ","), "-id", fmt.Sprint(i+1), "-cluster", "4711", "-snapshot-every", "20")
+		args = append(args, "-peers", strings.Join(c.addresses[:3], ","), "-id", fmt.Sprint(i+1), "-cluster", c.id, "-snapshot-every", "20")
 	} else {
 		args = append(args, "-peers", strings.Join(c.addresses[:max(3, i+1)], ","))
 	}
@@ -77,6 +78,11 @@ func (c *cluster) command(i int, flags ...string) *exec.Cmd {
 
 // create starts a new member. mode is the core's value of -init.
 func (c *cluster) create(i int, mode string) {
+	if c.layer == onCore && c.id == "" {
+		id, err := exec.Command(filepath.Join(c.dir, "service"), "-new-cluster", "-peers", strings.Join(c.addresses[:3], ",")).Output()
+		require.NoError(c, err)
+		c.id = strings.TrimSpace(string(id))
+	}
 	if c.layer == onCore {
 		output, err := c.command(i, "-init", mode).CombinedOutput()
 		require.NoError(c, err, "%s", output)

@@ -81,6 +81,12 @@ func (p processes) command(args ...string) *exec.Cmd {
 	return cmd
 }
 
+func (p processes) newCluster() (id string) {
+	output, err := p.command("-new-cluster").Output()
+	require.NoError(p, err)
+	return strings.TrimSpace(string(output))
+}
+
 func (p processes) start(args ...string) *exec.Cmd {
 	cmd := p.command(args...)
 	cmd.Stderr = p.Output()
@@ -133,11 +139,11 @@ func TestDemo(t *testing.T) {
 func TestKillLosesNoAcknowledgedWrite(t *testing.T) {
 	t.Parallel()
 	p := newProcesses(t)
-	ids := []string{"1", "2", "3"}
+	ids, cluster := []string{"1", "2", "3"}, p.newCluster()
 	var running []*exec.Cmd
 	for _, id := range ids {
-		require.NoError(t, p.command("-id", id, "-init", "bootstrap").Run())
-		running = append(running, p.start("-id", id))
+		require.NoError(t, p.command("-id", id, "-cluster", cluster, "-init", "bootstrap").Run())
+		running = append(running, p.start("-id", id, "-cluster", cluster))
 	}
 	p.request("/read", questionFor("key"), p.addresses[0]) // waits for a leader
 
@@ -164,7 +170,7 @@ func TestKillLosesNoAcknowledgedWrite(t *testing.T) {
 	clients.Wait()
 	for i, id := range ids {
 		require.Error(t, running[i].Wait())
-		p.start("-id", id)
+		p.start("-id", id, "-cluster", cluster)
 	}
 	for key := range acknowledged.Range {
 		for _, address := range p.addresses[:3] {
@@ -180,6 +186,7 @@ func TestWrongCommandLine(t *testing.T) {
 		"-id 4":                   "-address",
 		"-init join":              "need -id",
 		"-id 1 -init yes":         "bootstrap or join",
+		"-id 1 -new-cluster":      "only with -peers",
 		"-cluster 0":              "above 0",
 		"-cluster 4711":           "pass -id",
 		"-force":                  "need -id",
@@ -209,12 +216,31 @@ func TestWrongCommandLine(t *testing.T) {
 	require.Empty(t, names)
 }
 
+// Alone, member 1 would elect itself, while members 2 and 3 elect another leader.
+func TestInitialMembersNeedTheSamePeers(t *testing.T) {
+	p := processes{T: t, dir: t.TempDir(), addresses: []string{"one:1", "two:1", "three:1"}} // nothing connects
+	cluster := p.newCluster()
+	bootstrap := func(peers string) (string, error) {
+		cmd := p.command("-id", "1", "-cluster", cluster, "-init", "bootstrap")
+		cmd.Args = append(cmd.Args, "-peers", peers)
+		output, err := cmd.CombinedOutput()
+		return string(output), err
+	}
+	for _, peers := range []string{"one:1", "one:1,three:1,two:1", "one:1,two:1,three:1,four:1"} {
+		output, err := bootstrap(peers)
+		require.Error(t, err, peers)
+		require.Contains(t, output, "the same -peers")
+	}
+	output, err := bootstrap("one:1,two:1,three:1")
+	require.NoError(t, err, output)
+}
+
 // A new ext4 volume is not empty.
 func TestNewVolumeHasNoData(t *testing.T) {
 	for name, isData := range map[string]bool{"lost+found": false, "photos": true} {
 		p := newProcesses(t)
 		require.NoError(t, os.MkdirAll(filepath.Join(p.dir, "1", name), 0o700))
-		output, err := p.command("-id", "1", "-init", "bootstrap").CombinedOutput()
+		output, err := p.command("-id", "1", "-cluster", p.newCluster(), "-init", "bootstrap").CombinedOutput()
 		require.Equal(t, isData, err != nil, "%s: %s", name, output)
 	}
 	p := newProcesses(t)

@@ -100,7 +100,8 @@ func TestInstallationOverwritesNothing(t *testing.T) {
 func TestBackupAndRestoreOfTheGuide(t *testing.T) {
 	tier.Long(t)
 	program := build(t, root)
-	old := newService(t, 4711, t.TempDir())
+	old := newService(t, 0, t.TempDir())
+	old.chooseClusterID(program)
 	old.bootstrap(program)
 	for i := range 25 {
 		old.insist(1, "/write", fmt.Sprint("counter=", i))

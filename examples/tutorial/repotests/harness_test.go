@@ -41,12 +41,12 @@ func compile(t *testing.T, source, pkg, program string) {
 type service struct {
 	*testing.T
 	dir       string
-	cluster   int
+	cluster   uint64
 	addresses map[int]string
 	running   map[int]*exec.Cmd
 }
 
-func newService(t *testing.T, cluster int, dir string) *service {
+func newService(t *testing.T, cluster uint64, dir string) *service {
 	return &service{T: t, dir: dir, cluster: cluster, addresses: map[int]string{}, running: map[int]*exec.Cmd{}}
 }
 
@@ -79,11 +79,20 @@ func (s *service) kill(id int) {
 	}
 }
 
+func (s *service) peers() string { return s.address(1) + "," + s.address(2) + "," + s.address(3) }
+
+// chooseClusterID lets the program make an id for the members 1 to 3.
+func (s *service) chooseClusterID(program string) {
+	output, err := exec.Command(program, "-new-cluster", "-peers", s.peers()).Output()
+	require.NoError(s, err)
+	_, err = fmt.Sscan(string(output), &s.cluster)
+	require.NoError(s, err)
+}
+
 // bootstrap starts the members 1 to 3.
 func (s *service) bootstrap(program string) {
-	peers := s.address(1) + "," + s.address(2) + "," + s.address(3)
 	for id := 1; id <= 3; id++ {
-		require.NoError(s, s.command(program, id, "-peers", peers, "-init", "bootstrap").Run())
+		require.NoError(s, s.command(program, id, "-peers", s.peers(), "-init", "bootstrap").Run())
 		s.start(program, id)
 	}
 }

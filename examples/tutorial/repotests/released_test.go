@@ -4,6 +4,7 @@ import (
 	"archive/zip"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -23,6 +24,10 @@ func TestReleasedDirectoryOpens(t *testing.T) {
 		defer archive.Close()
 		s := newService(t, 4711, t.TempDir())
 		require.NoError(t, os.CopyFS(s.dir, archive))
+		if id, err := os.ReadFile(filepath.Join(s.dir, "cluster")); err == nil { // samples up to 0.14 lack it
+			_, err = fmt.Sscan(string(id), &s.cluster)
+			require.NoError(t, err)
+		}
 		s.start(program, 1)
 
 		want := map[string]string{"0": "", "1": "changed", "log/ü": "\x00\xff"}
@@ -44,6 +49,9 @@ func TestUpgradeOneByOne(t *testing.T) {
 	next := build(t, root)
 	old := build(t, released.Source(t, released.Last().Commit))
 	s := newService(t, 4711, t.TempDir())
+	if released.Last().Version != "0.14" { // 0.14 takes any id, and its clusters must keep theirs
+		s.chooseClusterID(old)
+	}
 	s.bootstrap(old)
 	written := 0
 	write := func(id, count int) {

@@ -94,9 +94,10 @@ func (s *servers) requireOnlyForClients(requests ...string) {
 
 func TestTutorialWithTLSAsWritten(t *testing.T) {
 	s := newServers(t, guide, "service", "./examples/tutorial", "7301")
+	cluster := s.insist("./service -new-cluster -peers one:7301,two:7301,three:7301")
 	var kills []func()
 	for id := 1; id <= 3; id++ {
-		kills = append(kills, s.start(blockWith(t, "-init bootstrap", "-id 1", fmt.Sprint("-id ", id))))
+		kills = append(kills, s.start(blockWith(t, "-init bootstrap", "4711", cluster, "-id 1", fmt.Sprint("-id ", id))))
 	}
 	s.insist(blockWith(t, "--cacert"))
 	s.requireOnlyForClients("-d greeting=bad https://one:7301/write", "-d greeting https://one:7301/read",
@@ -104,7 +105,7 @@ func TestTutorialWithTLSAsWritten(t *testing.T) {
 
 	// Only the new member needs the certificate with its host.
 	s.insist("mkdir new && cp certs/ca.* new && cp -R certs/members new && raftctl certs issue --dir new 127.0.0.5")
-	const fourth = "./service -id 4 -cluster 4711 -dir data -tls new/members -address four:7301"
+	fourth := "./service -id 4 -cluster " + cluster + " -dir data -tls new/members -address four:7301"
 	s.start(fourth + " -init join\n" + fourth)
 	kills[2]()
 	client := curlAs("service-client")

@@ -3,8 +3,10 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 
 	"github.com/raft/raft/internal/testing/ports"
 )
@@ -17,10 +19,12 @@ func writeTutorial(ctx context.Context, scratch, dir string) {
 	defer reserved.Close()
 	addresses := must(reserved.Addresses(2))
 	url := "http://" + addresses[0]
-	first := []string{"-cluster=4711", "-id=1", "-dir", dir, "-peers", addresses[0]}
-	second := []string{"-cluster=4711", "-id=2", "-dir", filepath.Join(scratch, "tutorial-removed"), "-address", addresses[1]}
+	cluster := strings.TrimSpace(string(must(exec.CommandContext(ctx, program, "-new-cluster", "-peers", addresses[0]).Output())))
+	first := []string{"-cluster", cluster, "-id=1", "-dir", dir, "-peers", addresses[0]}
+	second := []string{"-cluster", cluster, "-id=2", "-dir", filepath.Join(scratch, "tutorial-removed"), "-address", addresses[1]}
 	check(exec.CommandContext(ctx, program, append(first, "-init=bootstrap")...).Run())
 	check(exec.CommandContext(ctx, program, append(second, "-init=join")...).Run())
+	check(os.WriteFile(filepath.Join(dir, "cluster"), []byte(cluster), 0o600))
 
 	run(program, append(first, "-snapshot-every=5"), func() {
 		run(program, second, func() {
