@@ -20,6 +20,10 @@ import (
 type restores struct {
 	last uint64       // see Leadership.Restored
 	work *restoreWork // nil for most groups
+	// gaveWay is the attempt that this member has stopped keeping alive because of its own disk, or 0. The leader then
+	// cancels it, and the commands of the others go on. A disk that is only slow would fail each attempt in this
+	// way, so the further ones do not give way.
+	gaveWay uint64
 }
 
 func (r *restores) busy() bool { return r.work != nil }
@@ -151,7 +155,7 @@ func (g *Group) followRestore(e *raftpb.Entry, t *Task) *Call {
 	if p.Last {
 		t.Restore = w.assembler.File()
 		w.assembler.End()
-		g.restores.last = p.ID
+		g.restores.last, g.restores.gaveWay = p.ID, 0
 		g.calls.refuseSome(base.ErrDeposed, isBound)
 		g.viewChanged()
 		g.keepRestored(t.Restore)
@@ -195,7 +199,7 @@ func (r *restores) drop(n *node) {
 }
 
 // tick does what is due, and frees the machines when none is busy.
-func (r *restores) tick(n *node, anyFull bool) {
+func (r *restores) tick(n *node, anyFull bool, lags func() bool) {
 	w := r.work
 	if n.engine.now >= w.assembler.Due() {
 		r.assemble(n, w.assembler.File())
@@ -203,7 +207,7 @@ func (r *restores) tick(n *node, anyFull bool) {
 	for _, c := range r.work.sender.Remove(func(c *Call, _ wire.Piece) bool { return c.state.Load() == callAbandoned }) {
 		c.Finish(ErrAbandoned)
 	}
-	r.stepSender(n, anyFull)
+	r.stepSender(n, anyFull, lags)
 	r.tickHold(n, anyFull)
 	if !w.busy(n.restoreView()) {
 		r.work = nil

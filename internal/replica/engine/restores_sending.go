@@ -5,6 +5,7 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/base"
+	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/restore"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/progress"
@@ -39,7 +40,7 @@ func (g *Group) addPiece(c *Call) {
 		c.Finish(ErrAbandoned)
 	default:
 		w.sender.Add(c, p, g.restoreView())
-		g.restores.stepSender(&g.node, g.anyFull())
+		g.restores.stepSender(&g.node, g.anyFull(), g.lagsForItsDisk)
 	}
 }
 
@@ -78,7 +79,7 @@ func (r *restores) end(cause error) {
 }
 
 // stepSender does what the sender has to do now.
-func (r *restores) stepSender(n *node, anyFull bool) {
+func (r *restores) stepSender(n *node, anyFull bool, lags func() bool) {
 	s, v := &r.work.sender, n.restoreView()
 	if v.Now < s.Due(v) {
 		return
@@ -93,6 +94,8 @@ func (r *restores) stepSender(n *node, anyFull bool) {
 			n.sendNumbers(v.Leader, wire.FrameFence, wire.Numbers{v.Term, a.Fence})
 		case a.Kind == restore.KeepAlive && v.Leads:
 			r.keepHolding(n, a.ID)
+		case a.Kind == restore.KeepAlive && (r.gaveWay == 0 || r.gaveWay == a.ID) && lags():
+			r.gaveWay = a.ID
 		case a.Kind == restore.KeepAlive:
 			n.sendNumbers(v.Leader, wire.FrameRestoring, wire.Numbers{a.ID})
 		case a.Kind == restore.GiveUp:
@@ -100,6 +103,21 @@ func (r *restores) stepSender(n *node, anyFull bool) {
 		}
 	}
 }
+
+// lagsForItsDisk reports whether a write keeps this follower from storing entries that the others store. It cannot send
+// a further piece meanwhile.
+func (g *Group) lagsForItsDisk() bool {
+	v := g.facts()
+	self := v.Member(v.Self)
+	if self == nil {
+		return false
+	}
+	signs := g.health.Signs(v, self)
+	return signs.Has(health.NotStoring) && signs.Has(health.Writing)
+}
+
+// RestoreFailed is called when a caller makes no further attempt.
+func (g *Group) RestoreFailed() { g.restores.gaveWay = 0 }
 
 // pieceFenced handles a FrameFenced.
 func (r *restores) pieceFenced(n *node, term, fence, last uint64) {

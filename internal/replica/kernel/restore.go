@@ -61,6 +61,7 @@ func (r *Restoration) cancel(err error) (over bool, outcome error) {
 	id := r.piece.ID
 	r.worker.Event(func(e *engine.Engine) { e.CancelRestore(r.group, id) })
 	if !errors.Is(err, engine.ErrInterrupted) {
+		r.worker.Event(func(*engine.Engine) { r.group.RestoreFailed() })
 		return true, err
 	}
 	if r.piece.Number > 0 { // otherwise it may only wait for another restore
