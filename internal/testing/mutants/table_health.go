@@ -51,6 +51,17 @@ var tableHealth = []Mutant{
 		New:      ``,
 	},
 	{
+		Number: "360g", Name: "second-complaint-blames-the-follower", File: healthDir + "complaints.go",
+		Change:   "As in 0.14, a follower that complains of two leaders in a row counts as the cause for as long as it complains.",
+		Expected: rules(Progress),
+		Old:      `c.dueAt = now + forgetTicks<<c.handovers`,
+		New:      `c.dueAt = 1 << 62`,
+		Also: []Replacement{
+			{healthDir + "complaints.go", `len(c.leaders) > 0 && !c.isOf(self)`, `false`},
+			{healthDir + "complaints.go", `place = max(place, 1+slices.Index(r.complaint.leaders, id))`, ``},
+		},
+	},
+	{
 		Number: "361a", Name: "follower-that-stores-nothing-is-fit", File: healthDir + "observe.go",
 		Change:   "A follower counts as fit as long as it answers heartbeats.",
 		Expected: rules(TrueStatus),

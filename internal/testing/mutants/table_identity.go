@@ -130,6 +130,27 @@ var tableIdentity = []Mutant{
 		New:      `m.IsJoiner(id) && m.Dirs[id] == ""`,
 	},
 	{
+		Number: "700e", Name: "directories-are-not-registered", File: "internal/replica/belonging/trust.go",
+		Change: "As in 0.14, each voter stores the first directory of a new member that it hears of, from that member or another. " +
+			"Later voters admit a second one.",
+		Expected: rules(OneHistory),
+		Old:      "m.IsUnregistered(f.From) && w.Added != nil && w.Added.Same(own) {\n\t\t\ts.register(f)",
+		New:      "s.mayVouchFor(f.From) && w.Added != nil && w.Added.Same(own) {\ns.storeDirs(f.From, map[uint64]string{f.From: f.Remote.DirID})",
+		Also: []Replacement{
+			{"internal/replica/belonging/trust.go", `s.storeFromOldLeader(f.From, id, w.Dirs[id])`,
+				`if w.Dirs[id] != "" && s.mayVouchFor(id) { s.storeDirs(id, map[uint64]string{id: w.Dirs[id]}) }`},
+			{"internal/replica/belonging/trust.go", "s.storeRegistered(id)\n\ts.invite(id)",
+				`s.invite(id); if lead := s.world.Leader().ID; lead != 0 && s.world.DirOf(id) == "" && s.world.Members().IsJoiner(id) { s.askBack(lead) }`},
+			{"internal/replica/belonging/welcome.go", ` || s.needsRegistration(f.From)`, ``},
+			{"internal/replica/belonging/registration.go", "return !m.IsJoiner(id) || s.followsOldLeader()\n}", `return true }
+				func (s *State) mayVouchFor(id uint64) bool {
+					return s.world.DirOf(id) == "" && s.world.Members().IsJoiner(id) && !s.world.(interface{ MembersMayChange() bool }).MembersMayChange()
+				}`},
+			{"internal/replica/engine/leader_succession.go", "// endSuccession is called",
+				"func (w *world) MembersMayChange() bool { return hooks.Of(w.rn).MayChangeAfter(w.applying.index) }\n\n// endSuccession is called"},
+		},
+	},
+	{
 		Number: "68a", Name: "newest-file-is-not-missed", File: "raftlog/mark.go",
 		Change:   "A log without its newest file opens.",
 		Expected: rules(OneHistory),

@@ -121,10 +121,11 @@ func (r *machineRun) startedAfterLoss(m *machineMember, err error) error {
 	return nil
 }
 
-// refused is called when a member on a new disk has ended with ErrIdentity. It gets one more start.
+// refused is called when a member on a new disk has ended with ErrIdentity. It gets one more start, or any
+// number under a supervisor, until the operator comes.
 func (r *machineRun) refused(m *machineMember) {
 	m.lost.refusals++
-	m.lost.givenUp = m.lost.refusals > 1
+	m.lost.givenUp = m.lost.refusals > 1 && (!r.plan.supervised || r.recovering || m.alone())
 	m.startAt = r.now + 20
 }
 

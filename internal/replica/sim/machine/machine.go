@@ -91,35 +91,45 @@ func (t *Test) Simulate(seed uint64) *Broken {
 	if f := brokenAlone(t.Alone.Seed(seed)); f != nil {
 		return f
 	}
-	if seed%trialsEvery == 2 {
-		if f := t.run(newTrialsPlan(seed)); f != nil {
+	for _, p := range plansOf(seed) {
+		if f := t.run(p); f != nil {
 			return f
 		}
+	}
+	return nil
+}
+
+// plansOf returns the plans of a seed.
+func plansOf(seed uint64) (plans []*machinePlan) {
+	if seed%trialsEvery == 2 {
+		plans = append(plans, newTrialsPlan(seed))
 	}
 	if seed%readsEvery == 4 {
-		if f := t.run(newReadsPlan(seed)); f != nil {
-			return f
-		}
+		plans = append(plans, newReadsPlan(seed))
 	}
 	if seed%rotEvery == 5 {
-		if f := t.run(newRotPlan(seed)); f != nil {
-			return f
-		}
+		plans = append(plans, withAims(newRotPlan(seed)))
 	}
 	if isLoadSeed(seed) {
-		if f := t.run(newLoadPlan(seed)); f != nil {
-			return f
-		}
+		plans = append(plans, newLoadPlan(seed))
 	}
 	if seed%divergenceEvery == 6 {
-		if f := t.run(newDivergencePlan(seed)); f != nil {
-			return f
-		}
+		plans = append(plans, newDivergencePlan(seed))
 	}
-	if f := t.run(newPlan(seed)); f != nil || seed%peersEvery != 0 {
-		return f
+	plans = append(plans, withAims(newPlan(seed)))
+	if seed%peersEvery == 0 {
+		plans = append(plans, withAims(newPeersPlan(seed)))
 	}
-	return t.run(newPeersPlan(seed))
+	if seed%aimedTrialsEvery == 3 {
+		plans = append(plans, newAimedTrialsPlan(seed))
+	}
+	if seed%growthEvery == 1 {
+		plans = append(plans, newGrowthPlan(seed))
+	}
+	for n := range uint64(briefRuns) {
+		plans = append(plans, newBriefPlan(seed, n))
+	}
+	return plans
 }
 
 // Repeat performs the run of a Broken.Schedule.

@@ -31,6 +31,9 @@ type machinePlan struct {
 	trials          bool // the events are lasting faults and trials (trials.go)
 	slowReads       bool // a leader's reads of old entries take time (slow_reads.go)
 	onRequest       bool // a bootstrap waits for an operator (peers_request.go)
+	supervised      bool // a member that is refused after the loss of its disk starts again and again
+	brief           bool // the run ends with its last event (aims_growth.go)
+	rounds          bool // the trials are rounds of aimed faults (aims_trials.go)
 	// nonVoter is the number of the server that has replica.Config.NonVoter, or 0.
 	nonVoter uint64
 	// verifyTicks is the value of replica.Config.VerifyEvery.
@@ -43,13 +46,15 @@ type machinePlan struct {
 // machineEvent is a request or a fault at a step of the clock. Its fields are:
 //   - what: the kind of the event;
 //   - group: the slot of the affected group (machineGroup.slot);
-//   - member, other and length: arguments, whose meaning depends on the kind.
+//   - member, other and length: arguments, whose meaning depends on the kind;
+//   - aim: unless it is zero, the event waits for a moment (aims.go).
 type machineEvent struct {
 	at            int
 	what          string
 	group         uint64
 	member, other uint64
 	length        int
+	aim           aim
 }
 
 // The kinds of events. In their comments, M, X and N stand for the values of the fields member,
@@ -319,18 +324,22 @@ func (p *machinePlan) text(command func(n uint64) string) string {
 	mention(p.rests, restsSign)
 	mention(p.peers, peersSign)
 	mention(p.trials, trialsSign)
+	mention(p.rounds, aimedTrialsSign)
 	mention(p.nonVoter > 0, fmt.Sprintf(nonVoterSign+"%d", p.nonVoter))
 	mention(p.beside, besideSign)
 	mention(p.earlier, earlierSign)
 	mention(p.unnamed, unnamedSign)
 	mention(p.slowReads, slowReadsSign)
 	mention(p.onRequest, onRequestSign)
+	mention(p.brief, briefSign)
+	mention(p.supervised, supervisedSign)
 	mention(p.mostTaken > 0, fmt.Sprintf(takenSign+"%d bytes", p.mostTaken))
 	mention(p.verifyTicks > 0, fmt.Sprintf(verifySign+"%d ticks", p.verifyTicks))
 	b.WriteByte('\n')
 	for _, e := range p.events {
 		fmt.Fprintf(&b, "%d %s %d %d %d", e.at, e.what, e.member, e.other, e.length)
 		mention(e.group != 0, fmt.Sprintf(groupSign+"%d", e.group))
+		mention(e.aim.moment != "", aimSign+e.aim.String())
 		if e.what == eventDo || e.what == eventDecide {
 			fmt.Fprintf(&b, commentSign+" %s", strings.NewReplacer("\n", " ", "`", "'").Replace(command(e.other)))
 		}
@@ -349,8 +358,9 @@ const (
 	earlierSign = ", from an earlier version"
 	unnamedSign = ", without an id"
 
-	slowReadsSign = ", slow reads"
-	takenSign     = ", corrupt members take "
+	supervisedSign = ", supervised"
+	slowReadsSign  = ", slow reads"
+	takenSign      = ", corrupt members take "
 )
 
 func parsePlan(text string) (*machinePlan, error) {
@@ -368,6 +378,9 @@ func parsePlan(text string) (*machinePlan, error) {
 	p.rests = strings.Contains(lines[0], restsSign)
 	p.slowReads = strings.Contains(lines[0], slowReadsSign)
 	p.onRequest = strings.Contains(lines[0], onRequestSign)
+	p.supervised = strings.Contains(lines[0], supervisedSign)
+	p.brief = strings.Contains(lines[0], briefSign)
+	p.rounds = strings.Contains(lines[0], aimedTrialsSign)
 	p.beside = strings.Contains(lines[0], besideSign)
 	p.earlier = strings.Contains(lines[0], earlierSign)
 	if _, rest, found := strings.Cut(lines[0], " bytes"); found {
@@ -392,16 +405,20 @@ func parsePlan(text string) (*machinePlan, error) {
 	for _, line := range lines[1:] {
 		var e machineEvent
 		event, _, _ := strings.Cut(line, commentSign)
+		event, aimText, aimed := strings.Cut(event, aimSign)
 		event, group, named := strings.Cut(strings.TrimSpace(event), groupSign)
 		_, err := fmt.Sscanf(event, "%d %s %d %d %d", &e.at, &e.what, &e.member, &e.other, &e.length)
 		if err == nil && named {
 			e.group, err = strconv.ParseUint(group, 10, 64)
 		}
+		if err == nil && aimed {
+			e.aim, err = parseAim(aimText)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("rafttest: Machine.Schedule has the invalid line %q (copy the schedule unchanged from a failure): %w",
 				line, err)
 		}
-		if known := slices.Concat(eventKinds, programKinds, imageKinds, aliasKinds, rotKinds, loadKinds, nameKinds, volumeKinds, lastingKinds, trialKinds); !slices.Contains(known, e.what) {
+		if known := slices.Concat(eventKinds, programKinds, imageKinds, aliasKinds, rotKinds, loadKinds, nameKinds, volumeKinds, lastingKinds, trialKinds, aimedTrialKinds); !slices.Contains(known, e.what) {
 			return nil, fmt.Errorf("rafttest: Machine.Schedule has the unknown event %q (copy the schedule unchanged from a failure); the known events are %v", e.what, known)
 		}
 		p.events = append(p.events, e)

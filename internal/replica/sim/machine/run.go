@@ -31,6 +31,7 @@ type machineRun struct {
 	// reach each other.
 	cut        map[[2]uint64]int
 	lasting    []*lastingFault
+	triggers   triggers
 	recovering bool   // the faults have ended, and an operator looks after the groups
 	served     uint64 // the number of commands that serve has sent in addition to the plan
 	failure    *Broken
@@ -49,6 +50,9 @@ func (t *Test) run(p *machinePlan) *Broken {
 	if p.peers {
 		return t.newPeersRun(p).perform()
 	}
+	if p.rounds {
+		return t.newAimedTrialsRun(p).perform()
+	}
 	if p.trials {
 		return t.newTrialsRun(p).perform()
 	}
@@ -65,6 +69,9 @@ func (r *machineRun) perform() *Broken {
 			r.startOtherCluster()
 		}
 		r.play()
+		if r.plan.brief {
+			return
+		}
 		if r.failure == nil {
 			r.heal()
 		}
@@ -107,9 +114,10 @@ func (r *machineRun) playEvents(step func(), perform func(machineEvent)) {
 	for _, e := range r.plan.events {
 		for r.now < e.at && r.failure == nil {
 			step()
+			r.strike(perform)
 		}
 		if r.failure == nil {
-			perform(e)
+			r.armOrPerform(e, perform)
 		}
 	}
 }

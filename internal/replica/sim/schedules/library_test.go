@@ -22,6 +22,25 @@ var ofLibrary = []saved{
 1626 snapshot 1 0 0`,
 	},
 	{
+		name:   "a leader steps down if its entries miss one follower, and its link to the other one fails",
+		undo:   replace("internal/replica/health/observe.go", ` || v.runsApart(m)`, ``),
+		breaks: mutants.Progress,
+		schedule: `seed 5537, 3 members, snapshots after 617 bytes, with lasting faults, in rounds
+0 clients 0 0 0
+0 large-out 0 88 1000000
+0 apart 0 58 1000000`,
+	},
+	{
+		name:   "the disk of a restoring member hangs, and the others go on",
+		undo:   replace("internal/replica/engine/restores_sending.go", `signs.Has(health.NotStoring) && signs.Has(health.Writing)`, `signs.Has(0)`),
+		breaks: mutants.Progress,
+		onDisk: true,
+		schedule: `seed 5106, 3 members, snapshots after 2178 bytes, with lasting faults, in rounds
+0 clients 0 0 0
+0 stuck-disk 2 34 1000000 aimed restore 1 0 subject none
+0 restore 1 10000 1000000`,
+	},
+	{
 		name:   "a distant member can demote a preferred leader",
 		undo:   replace("internal/replica/engine/leader_changes.go", `g.leader.resignedAt+memory`, `g.leader.resignedAt+2*ElectionTicks`),
 		breaks: mutants.Progress,
