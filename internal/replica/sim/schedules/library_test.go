@@ -9,6 +9,15 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "a leader hands over if it gets no commands from one follower, and its link to the other one fails",
+		undo:   replace("internal/replica/health/leader.go", ` || v.runsApart(m)`, ``),
+		breaks: mutants.Progress,
+		schedule: `seed 5762, 3 members, snapshots after 5488 bytes, with lasting faults, in rounds
+2 hidden 6 30 1000000 aimed comparison 0 24 leader none
+2 large-in 0 49 1000000 aimed next 0 7 leader none
+2 verify 1 1 1000000`,
+	},
+	{
 		name:   "the power fails while a member saves its first snapshot after a failed Sync",
 		undo:   replace("internal/replica/runner/syncs.go", `if !u.hasWhole.Load() {`, `if false {`),
 		breaks: mutants.Recovery,
