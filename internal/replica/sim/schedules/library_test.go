@@ -332,8 +332,8 @@ var ofLibrary = []saved{
 	{
 		name:   "a member without a leader reports no spare, because another one may store no entries",
 		undo:   replace("internal/replica/health/majority.go", `margin <= 0 || v.Leader == 0`, `margin <= 0`),
-		breaks: mutants.TrueStatus,
-		schedule: `seed 20270104342417, 5 members, snapshots after 827 bytes, idle groups rest, with lasting faults
+		breaks: mutants.NoFalseAlarm,
+		schedule: `seed 20, 5 members, snapshots after 827 bytes, idle groups rest, with lasting faults
 4 apart 5 93 1000000
 5 large-in 0 6 1000000
 6 try-spare 5 21 1000000`,
