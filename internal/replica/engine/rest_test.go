@@ -59,8 +59,9 @@ func TestLeaderDoesNotRestDuringAHandover(t *testing.T) {
 	require.True(t, m.g.rest.resting)
 }
 
-// The message that commits an entry may also ask the member to rest. A removed member needs ticks in order to end.
-func TestRemovedMemberDoesNotRest(t *testing.T) {
+// The message that commits an entry may also ask the member to rest. A removed member needs ticks in order to end,
+// and a restore needs them to repeat a failed write of its file.
+func TestLastEntryMayEndTheRest(t *testing.T) {
 	removal, err := proto.Marshal(membership.Change(raftpb.ConfChangeRemoveNode, 1, membership.ChangeDetails{}))
 	require.NoError(t, err)
 	for name, tt := range map[string]struct {
@@ -69,6 +70,7 @@ func TestRemovedMemberDoesNotRest(t *testing.T) {
 	}{
 		"an empty entry": {&raftpb.Entry{Term: 5, Index: 4}, true},
 		"its removal":    {&raftpb.Entry{Term: 5, Index: 4, Type: raftpb.EntryConfChangeV2, Data: removal}, false},
+		"a restore":      {&raftpb.Entry{Term: 5, Index: 4, Data: wire.Piece{ID: 7}.Encode()}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newEngineMember(t)

@@ -128,6 +128,7 @@ func (e *Engine) Assembled(g *Group, wanted, file *base.SnapshotInfo, err error)
 // returns the call that waits for the machine to restore the state, or nil.
 func (g *Group) followRestore(e *raftpb.Entry, t *Task) *Call {
 	g.restores.begin()
+	g.wakeAll() // a follower may rest before it gets its last entries, and only a tick repeats a failed assembly
 	w := g.restores.work
 	if w.assembler.BrokenBy(e) {
 		why := ErrInterrupted

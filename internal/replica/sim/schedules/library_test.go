@@ -351,6 +351,18 @@ var ofLibrary = []saved{
 185 do 1 38 1000000 # {Number:1965520333}
 207 revert 1 0 15`,
 	},
+	{
+		name:   "a resting follower wakes when it gets to the pieces of a restore",
+		undo:   replace("internal/replica/engine/restores.go", `g.wakeAll()`, ``),
+		breaks: mutants.Invariants,
+		schedule: `seed 7001625, 4 members, snapshots after 2610 bytes, 5 groups, idle groups rest
+2610 replace 4 6 3 group 5
+3058 submit 2 11240 1000000 group 5
+3058 slow 6 4 234
+3069 restore 4 11264 1000000 group 5
+3069 do 1 84 65 group 5 # {Number:1720991589}
+3526 do 4 85 1000000 group 4 # {Number:525999187}`,
+	},
 }
 
 // trustsNewcomers lets each voter store and confirm the first directory id that a new member shows to it.
