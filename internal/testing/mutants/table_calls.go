@@ -62,8 +62,8 @@ var tableCalls = []Mutant{
 	},
 }
 
-// tableCallsOfHosts are like tableCalls, for real hosts.
-var tableCallsOfHosts = []Mutant{
+// CallsOfHosts are like tableCalls, but belong to package realhosts.
+var CallsOfHosts = []Mutant{
 	{
 		Number: "F40", Name: "host-restores-beside-a-snapshot", File: snapshotsFile,
 		Change: "Restore does not wait for Sync and the functions of Snapshot.",

@@ -1,7 +1,9 @@
-package mutants
+package realhosts
+
+import "github.com/raft/raft/internal/testing/mutants"
 
 // tableFiles are mutants that take a wrong file for a state, or overlook the loss of a file.
-var tableFiles = []Mutant{
+var tableFiles = []mutants.Mutant{
 	{
 		Number: "F70", Name: "restore-takes-any-file", File: "internal/replica/host/restore.go",
 		Change: "Restore takes input without a header for a raw snapshot. A saved error page empties the state.",

@@ -1,16 +1,19 @@
-package mutants
-
-import "slices"
-
-// OfHosts returns the mutants that break what a real host does with connections, snapshot
+// Package realhosts holds the mutants that break what a real host does with connections, snapshot
 // files and its disk. The test in rafttest/internal/clusterfaults must find those that name no Test:
 //
 //	.ci/long mutants-host
-//
-// They are not part of All, and have no Expected rules.
-func OfHosts() []Mutant { return slices.Concat(tableHost, tableFiles, tableCallsOfHosts) }
+package realhosts
 
-var tableHost = []Mutant{
+import (
+	"slices"
+
+	"github.com/raft/raft/internal/testing/mutants"
+)
+
+// All returns these mutants. They are not part of mutants.All, and have no Expected rules.
+func All() []mutants.Mutant { return slices.Concat(tableHost, tableFiles, mutants.CallsOfHosts) }
+
+var tableHost = []mutants.Mutant{
 	{
 		Number: "F1", Name: "received-snapshot-not-synced", File: "internal/replica/snapshot/transfer.go",
 		Change: "A received snapshot is not synced. After a power failure, neither it nor the log has the state.",
@@ -62,7 +65,7 @@ var tableHost = []Mutant{
 		Change: "The receiver of a snapshot waits for ever on a silent connection.",
 		Old:    "conn.SetDeadline(time.Now().Add(wire.SilenceTimeout)); err != nil {\n			return got, err",
 		New:    "conn.SetDeadline(time.Time{}); err != nil {\n			return got, err",
-		Also:   []Replacement{{"internal/replica/transport/dialer.go", "secured = patient{secured}", ""}},
+		Also:   []mutants.Replacement{{"internal/replica/transport/dialer.go", "secured = patient{secured}", ""}},
 	},
 	{
 		Number: "F10", Name: "uninstalled-snapshot-used", File: "internal/replica/snapshot/dir.go",
