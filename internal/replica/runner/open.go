@@ -312,7 +312,7 @@ func (r *Runner) begin(ctx context.Context, usable []*base.SnapshotInfo, log *ra
 			applied, err = r.disk.Applied()
 			return err
 		})
-		rewrites := r.unsynced() != nil && newestIfWhole(usable) != nil
+		rewrites := r.distrustsFiles(err) && newestIfWhole(usable) != nil
 		if rewrites && isLoss(err) { // the dropped data have left holes
 			applied, err = 0, nil
 		}

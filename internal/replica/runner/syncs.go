@@ -16,7 +16,7 @@ import (
 //
 //   - The mark markUnsynced remembers the failure.
 //   - Each snapshot holds the whole state, like that of a machine in memory. Only these let the log be compacted.
-//   - A start restores such a snapshot, and then removes the mark.
+//   - Once Sync works again, a start restores such a snapshot, and then removes the mark.
 //
 // Until another Sync succeeds, the files are no worse than after any crash: Applied names a commit that they wholly have.
 // Afterwards, it may lie beyond the dropped data. So Sync is called again only once a whole snapshot is durable, and
@@ -162,6 +162,13 @@ func (r *Runner) resync(u *unsynced) error {
 
 var errNoRewrite = base.AsDataLoss(fmt.Errorf("%w or missing, and the state machine's files may lack commits, because its "+
 	"Sync or Commit has failed (if you know that they are complete, delete replica.unsynced-* in the data directory)", base.ErrSnapshotCorrupt))
+
+// distrustsFiles takes the error of Applied at a start. While Sync keeps failing, the files count as after any crash,
+// because Restore would fail on that disk too.
+func (r *Runner) distrustsFiles(applied error) bool {
+	u := r.unsynced()
+	return u != nil && (u.resynced.Load() || isLoss(applied))
+}
 
 // lacksRewrite reports whether the machine's files may hide dropped data, and no snapshot can replace them.
 func (r *Runner) lacksRewrite(usable []*base.SnapshotInfo) bool {
