@@ -65,7 +65,7 @@ var tableHost = []mutants.Mutant{
 		Change: "The receiver of a snapshot waits for ever on a silent connection.",
 		Old:    "conn.SetDeadline(time.Now().Add(wire.SilenceTimeout)); err != nil {\n			return got, err",
 		New:    "conn.SetDeadline(time.Time{}); err != nil {\n			return got, err",
-		Also:   []mutants.Replacement{{"internal/replica/transport/dialer.go", "secured = patient{secured}", ""}},
+		Also:   []mutants.Replacement{{File: "internal/replica/transport/dialer.go", Old: "secured = patient{secured}"}},
 	},
 	{
 		Number: "F10", Name: "uninstalled-snapshot-used", File: "internal/replica/snapshot/dir.go",
