@@ -300,8 +300,15 @@ func (g *Group) reportApplied() {
 
 // replay counts how much of the log a restarted member has applied.
 type replay struct {
-	last  uint64 // the last log index when the member started
+	last  uint64 // the last entry that the log has kept since the member started
 	bytes int64  // the bytes applied since the progress was last logged
+}
+
+// appended takes new entries. They may replace an uncommitted tail, and are no part of the replay then.
+func (r *replay) appended(entries []*raftpb.Entry) {
+	if len(entries) > 0 && entries[0].Index <= r.last {
+		r.last = max(1, entries[0].Index-1) // 0 would mean a member that has started empty
+	}
 }
 
 // A restarted member logs its progress after every replayLogBytes applied bytes.

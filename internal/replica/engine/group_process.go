@@ -109,6 +109,7 @@ func (g *Group) store(rd *raft.Ready) error {
 	if g.preview != nil {
 		g.preview(rd.Entries)
 	}
+	g.applying.replayed.appended(rd.Entries)
 	g.calls.traceEntries(g.rn, rd.Entries)
 	g.snapshots.appended(rd.Entries, g.applying.index)
 	return nil

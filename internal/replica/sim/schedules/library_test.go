@@ -352,6 +352,24 @@ var ofLibrary = []saved{
 207 revert 1 0 15`,
 	},
 	{
+		name:   "a restarted member is compared at an index of its replaced tail",
+		undo:   replace("internal/replica/engine/group_process.go", `g.applying.replayed.appended(rd.Entries)`, ``),
+		breaks: mutants.Recovery,
+		onDisk: true,
+		schedule: `seed 8000024, 4 members, snapshots after 940 bytes, 2 groups, from an earlier version
+125 leading 2 4 32 group 2
+125 diverge 4 2 0 group 2
+133 decide 2 10360 37 group 2 # {Number:1034472281}
+133 lead 2 4 132 group 2
+133 do 2 31 1000000 group 2 # {Number:442323796}
+133 kill 4 0 29
+133 submit 1 10520 1000000 group 2
+155 lead 2 2 249 group 2
+159 kill 1 2 24
+159 do 2 117 306 group 2 # {Number:253382042}
+167 kill 2 1 2135`,
+	},
+	{
 		name:   "a resting follower wakes when it gets to the pieces of a restore",
 		undo:   replace("internal/replica/engine/restores.go", `g.wakeAll()`, ``),
 		breaks: mutants.Invariants,
