@@ -312,7 +312,7 @@ func (r *Runner) begin(ctx context.Context, usable []*base.SnapshotInfo, log *ra
 			applied, err = r.disk.Applied()
 			return err
 		})
-		rewrites := r.distrustsFiles(err) && newestIfWhole(usable) != nil
+		rewrites := newestIfWhole(usable) != nil && r.prepareRewrite(err)
 		if rewrites && isLoss(err) { // the dropped data have left holes
 			applied, err = 0, nil
 		}

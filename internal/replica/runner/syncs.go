@@ -121,7 +121,7 @@ func (r *Runner) sync(info *base.SnapshotInfo) error {
 		if !u.hasWhole.Load() {
 			return r.markUnsynced() // savedWhole follows
 		}
-		return r.resync(u)
+		return r.noteLoss(r.resync(u))
 	}
 	if err := r.noteLoss(r.callSync()); err != nil {
 		return err
@@ -140,7 +140,7 @@ func (r *Runner) savedWhole() error {
 	if err := r.Corruption(); err != nil {
 		return err
 	}
-	return r.resync(u)
+	return r.noteLoss(r.resync(u))
 }
 
 // resync calls Sync for the first time since a failure, or again while it keeps failing.
@@ -150,7 +150,7 @@ func (r *Runner) resync(u *unsynced) error {
 	}
 	err := r.marks.Write(datadir.MarkResynced, u.cause)
 	if err == nil {
-		err = r.noteLoss(r.callSync())
+		err = r.callSync()
 	}
 	if err != nil {
 		_ = r.marks.Clear(datadir.MarkResynced) // if it stays, a start errs on the safe side
@@ -163,11 +163,18 @@ func (r *Runner) resync(u *unsynced) error {
 var errNoRewrite = base.AsDataLoss(fmt.Errorf("%w or missing, and the state machine's files may lack commits, because its "+
 	"Sync or Commit has failed (if you know that they are complete, delete replica.unsynced-* in the data directory)", base.ErrSnapshotCorrupt))
 
-// distrustsFiles takes the error of Applied at a start. While Sync keeps failing, the files count as after any crash,
-// because Restore would fail on that disk too.
-func (r *Runner) distrustsFiles(applied error) bool {
+// prepareRewrite is called at a start that has a whole snapshot, with the error of Applied. It reports whether to restore
+// that snapshot. While Sync keeps failing, the files count as after any crash, because Restore would fail on that disk too.
+func (r *Runner) prepareRewrite(applied error) (rewrite bool) {
 	u := r.unsynced()
-	return u != nil && (u.resynced.Load() || isLoss(applied))
+	switch {
+	case u == nil:
+		return false
+	case u.resynced.Load() || applied != nil:
+		return true
+	}
+	err := r.resync(u)
+	return err == nil || isLoss(err)
 }
 
 // lacksRewrite reports whether the machine's files may hide dropped data, and no snapshot can replace them.
