@@ -111,7 +111,7 @@ func (s osFS) Open(name string, create bool) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return osFile{f}, nil
+	return osFile{f, name}, nil
 }
 
 func (osFS) Rename(from, to string) error { return os.Rename(from, to) }
@@ -127,7 +127,11 @@ func (s osFS) Lock(name string) (io.Closer, error) {
 	return lockFile(name)
 }
 
-type osFile struct{ *os.File }
+type osFile struct {
+	*os.File
+	// path need not be the log's name for the file: an FS that wraps OS may change names.
+	path string
+}
 
 func (f osFile) Sync() error { return syncData(f.File) }
 

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"sync/atomic"
 	"syscall"
-	"time"
 
 	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/internal/sys/oserr"
@@ -27,20 +26,20 @@ type presence struct {
 	checking notify.Mutex
 	missing  atomic.Pointer[error]
 
-	// These say when a write last looked at the directory, and what it saw. Log.writing guards them.
-	lookedAt time.Time
-	dir      fs.FileInfo
+	dir fs.FileInfo // the directory as the last write saw it; Log.writing guards it
 }
 
-// lookPause is the least time between two looks of writes at the directory. A look before each write would
-// cost over 5 % on a fast disk.
-const lookPause = 10 * time.Millisecond
+// exposed returns the operating system's file behind f, if others can delete or move it while it is open.
+func exposed(f File) (_ osFile, ok bool) {
+	open, real := f.(osFile)
+	return open, real && runtime.GOOS != "windows"
+}
 
 // CheckFiles checks that a restart would still find the log. If its files or its directory were deleted, moved or
 // replaced, the error matches [ErrMissing] and [ErrFull]. [Log.Full] then returns that error too, until a check finds the
 // files again. If the directory cannot be read, CheckFiles repeats its last result.
 //
-// If [OS] has opened the files, writes notice by themselves a change of the directory that is over 10 ms old. With other
+// If [OS] has opened the files, each write first checks whether the directory has changed. With other
 // files, the log checks only before it begins or deletes one, and compares only the names: call CheckFiles every few
 // seconds. It lists the directory, and does not wait for writes.
 func (l *Log) CheckFiles() error {
@@ -68,18 +67,14 @@ func (l *Log) CheckFiles() error {
 // It looks at the directory, and not at the current file: once a file's times have been read, Linux updates them
 // at the next write, which makes that write a quarter slower.
 func (l *Log) checkBeforeWrite() error {
-	open, real := l.files.current().file.(osFile)
-	if !real || runtime.GOOS == "windows" { // Windows protects open files
+	open, ok := exposed(l.files.current().file)
+	if !ok {
 		return nil
 	}
-	if l.missing() == nil && time.Since(l.presence.lookedAt) < lookPause {
-		return nil
-	}
-	l.presence.lookedAt = time.Now()
 	l.stats.begin() // the disk may hang here, too
 	defer l.stats.stop()
 	before := l.presence.dir
-	now, _ := os.Stat(filepath.Dir(open.Name())) // CheckFiles judges an error
+	now, _ := os.Stat(filepath.Dir(open.path)) // CheckFiles judges an error
 	if l.missing() == nil && os.SameFile(before, now) && before.ModTime().Equal(now.ModTime()) {
 		return nil
 	}
@@ -127,14 +122,13 @@ func isAbsent(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
 }
 
-// isInPlace reports whether the path that opened this file still leads to it, and the file was not cut below a size.
-// That path need not be the log's name for the file: an FS that wraps OS may change names.
+// isInPlace reports whether the file's path still leads to it, and the file was not cut below a size.
 func (f osFile) isInPlace(size int64) (bool, error) {
 	own, err := f.Stat()
 	if err != nil {
 		return false, err
 	}
-	named, err := os.Stat(f.Name())
+	named, err := os.Stat(f.path)
 	return err == nil && os.SameFile(own, named) && own.Size() >= size, err
 }
 
@@ -145,6 +139,30 @@ func (l *Log) mayRetire() bool {
 		f.released.Store(true)
 	}
 	return len(unneeded) > 0 && l.missing() == nil && l.CheckFiles() == nil
+}
+
+// beginHeldFile is like beginFile, but also begins a file that has gone missing since it got its name. The current
+// file may get no more frames, so only the descriptor from before the rename lets the log go on.
+//
+// That name may not be durable. If a crash undoes it, the mark of the former file tells Open of the loss.
+func (l *Log) beginHeldFile(named *namedFile) (*file, error) {
+	f, err := l.beginFile(named)
+	switch {
+	case named.held == nil:
+		return f, err
+	case oserr.NoDescriptors(err):
+		named.letGo()
+		return l.beginFile(named)
+	case !isAbsent(err):
+		named.letGo()
+		return f, err
+	}
+	held, name := *named.held, fileName(l.dir, named.header.number, logSuffix)
+	named.held = nil
+	held.path = filepath.Join(filepath.Dir(held.path), filepath.Base(name))
+	f = newFile(named.header, name, held, named.mark.size)
+	f.mark = named.mark
+	return f, nil
 }
 
 // growWhileMissing makes room for a frame in the current file, if Options.OnMissing permits that.

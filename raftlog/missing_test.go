@@ -81,9 +81,6 @@ func TestMissingFilesRefuseTheNextFile(t *testing.T) {
 	}
 }
 
-// lookPause is the time after which a write must notice missing files.
-const lookPause = 10 * time.Millisecond
-
 func TestMissingFilesRefuseTheNextWrite(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("Windows deletes and moves no open file")
@@ -102,7 +99,6 @@ func TestMissingFilesRefuseTheNextWrite(t *testing.T) {
 			require.NoError(t, os.Chtimes(dir, time.Time{}, time.Unix(1, 0))) // the file system's clock may be coarse
 			require.NoError(t, a.append(1))
 			require.NoError(t, lose(dir))
-			time.Sleep(lookPause)
 			var entry raftlog.Batch
 			require.NoError(t, entry.Save(a.Group(1), nil, []*raftpb.Entry{{Index: 2, Term: 1}}, nil))
 			require.ErrorIs(t, a.Write(&entry), raftlog.ErrMissing)
@@ -130,7 +126,6 @@ func TestFilesThatARestartWouldFindAreNotMissing(t *testing.T) {
 	require.NoError(t, errors.Join(os.Rename(dir, dir+".new"), os.Symlink(dir+".new", dir)))
 	require.NoError(t, a.append(1), "a symbolic link leads to the files")
 	require.NoError(t, os.Chmod(dir, 0))
-	time.Sleep(lookPause)
 	err := a.append(1)
 	require.NoError(t, os.Chmod(dir, 0o700))
 	require.NoError(t, err, "a failed check proves nothing")
@@ -152,6 +147,50 @@ func TestMissingFilesNeverStopTheLog(t *testing.T) {
 		}
 		require.ErrorIs(t, a.CheckFiles(), raftlog.ErrMissing)
 		require.NoError(t, a.Err())
+	}
+}
+
+// afterRename is the operating system's file system. It calls a function whenever a file of the log has got its name.
+type afterRename struct {
+	raftlog.FS
+	named func()
+}
+
+func (a *afterRename) Rename(from, to string) error {
+	err := a.FS.Rename(from, to)
+	if strings.HasSuffix(to, ".log") && a.named != nil {
+		a.named()
+	}
+	return err
+}
+
+func TestLogGoesOnIfFilesGoWhileItBeginsOne(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows deletes and moves no open file")
+	}
+	for name, lose := range map[string]func(dir string) error{
+		"deleted":          os.RemoveAll,
+		"new file deleted": func(dir string) error { return os.Remove(filepath.Join(dir, "0000000002.log")) },
+		"moved":            func(dir string) error { return os.Rename(dir, dir+".old") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir, fs := filepath.Join(t.TempDir(), "log"), &afterRename{FS: raftlog.OS()}
+			a := newAppender(t, dir, raftlog.Options{FS: fs, OnMissing: func() {}})
+			fs.named = func() { require.NoError(t, lose(dir)) }
+			require.NoError(t, a.append(60))
+			require.ErrorIs(t, a.Full(), raftlog.ErrMissing)
+			if name != "moved" {
+				return
+			}
+			fs.named = nil
+			require.NoError(t, os.CopyFS(dir+".killed", os.DirFS(dir+".old")))
+			require.EqualValues(t, 60, newAppender(t, dir+".killed", raftlog.Options{}).last)
+			require.NoError(t, os.Rename(dir+".old", dir))
+			require.NoError(t, a.MakeRoom())
+			require.NoError(t, a.append(30))
+			require.NoError(t, a.Close())
+			require.EqualValues(t, 90, newAppender(t, dir, raftlog.Options{}).last)
+		})
 	}
 }
 

@@ -43,6 +43,14 @@ type stall struct {
 type namedFile struct {
 	header fileHeader
 	mark   mark
+	held   *osFile // the descriptor from before the rename, or nil: see beginHeldFile
+}
+
+func (n *namedFile) letGo() {
+	if n.held != nil {
+		_ = n.held.Close() // it was synced
+		n.held = nil
+	}
 }
 
 // passingError is the failure of a step that the log may repeat.

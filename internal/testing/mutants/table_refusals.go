@@ -135,8 +135,8 @@ var tableRefusals = []Mutant{
 		Test:     "TestFilesOfAnFSThatChangesNamesAreNotMissing",
 		Change:   "The log looks for its file outside the root of its FS, and refuses writes.",
 		Expected: rules(NoFalseAlarm),
-		Old:      `os.Stat(f.Name())`,
-		New:      `os.Stat(filepath.Join("log", filepath.Base(f.Name())))`,
+		Old:      `os.Stat(f.path)`,
+		New:      `os.Stat(filepath.Join("log", filepath.Base(f.path)))`,
 	},
 	{
 		Number: "1136", Name: "deposed-leader-is-another-history", File: "histories.go",
