@@ -381,6 +381,13 @@ var ofLibrary = []saved{
 3069 do 1 84 65 group 5 # {Number:1720991589}
 3526 do 4 85 1000000 group 4 # {Number:525999187}`,
 	},
+	{
+		name:   "a connection to a claimed address is a link",
+		undo:   replace("internal/replica/engine/health.go", `!contact.Connected && e.remotes.dialed[m.ID] == nil`, `e.remotes.dialed[m.ID] == nil`),
+		breaks: mutants.NoFalseAlarm,
+		schedule: `seed 8000272, 5 members, snapshots after 2706 bytes, with lasting faults
+0 flap 0 144 1000000`,
+	},
 }
 
 // trustsNewcomers lets each voter store and confirm the first directory id that a new member shows to it.
