@@ -287,8 +287,9 @@ func TestMembersWithForeignDataJoinButDoNotBootstrap(t *testing.T) {
 		startBesideIt(1, 2, 3)
 		for id := uint64(1); id <= 3; id++ {
 			require.ErrorContains(t, c.Member(1).Read(within(t, time.Minute), func(Counters) {}), "hashicorp/raft")
-			require.NoError(t, c.Stop(id))
 			require.NoError(t, c.Disk(id).Remove(foreignFile(id)))
+			require.ErrorContains(t, c.Member(id).Bootstrap(t.Context()), "restart", "only a start lists the directory")
+			require.NoError(t, c.Stop(id))
 			require.NoError(t, c.Start(id).Bootstrap(t.Context()))
 		}
 		add(t, c.Member(1), 1)

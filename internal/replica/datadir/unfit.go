@@ -37,7 +37,7 @@ func WhyUnfit(dir string) string {
 		for _, pattern := range f.patterns {
 			if name := found.match(dir, pattern); name != "" {
 				return fmt.Sprintf("its Dir holds data of %s (%s), which a new cluster would ignore: choose an empty directory, "+
-					"and migrate the state; or, if the file is your own, rename it", f.library, name)
+					"and migrate the state; or, if the file is your own, rename it and restart the member", f.library, name)
 			}
 		}
 	}
