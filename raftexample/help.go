@@ -44,7 +44,7 @@ const flagsUsage = `raftexample --id N --cluster LIST runs a member; without bot
   --client-cert FILE, --client-key FILE               TLS for clients
   --client-ca FILE       require client certificates signed by these CAs
   --token-file FILE      holds a token that clients must send: 16 bytes or more
-  --client-hosts LIST    allowed Host names, if clients use no token and no TLS
+  --client-hosts LIST    allowed Host names, on each port without token or TLS
   --max-clients N        connection limit; evicts the longest idle one    (1024)
   --insecure             listen beyond loopback without TLS or authentication
   --cluster-name NAME    must be the same on all members           (raftexample)
