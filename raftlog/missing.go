@@ -26,7 +26,7 @@ type presence struct {
 	checking notify.Mutex
 	missing  atomic.Pointer[error]
 
-	dir fs.FileInfo // the directory as the last write saw it; Log.writing guards it
+	dir fs.FileInfo // the directory at a write's last successful check; Log.writing guards it
 }
 
 // exposed returns the operating system's file behind f, if others can delete or move it while it is open.
@@ -43,9 +43,16 @@ func exposed(f File) (_ osFile, ok bool) {
 // files, the log checks only before it begins or deletes one, and compares only the names: call CheckFiles every few
 // seconds. It lists the directory, and does not wait for writes.
 func (l *Log) CheckFiles() error {
+	_, missing := l.checkFiles()
+	return missing
+}
+
+// checkFiles is CheckFiles. It also reports whether its result is new.
+func (l *Log) checkFiles() (known bool, missing error) {
 	l.presence.checking.Lock()
 	defer l.presence.checking.Unlock()
-	switch f, known := l.findMissing(); {
+	f, known := l.findMissing()
+	switch {
 	case !known:
 	case f == nil:
 		l.presence.missing.Store(nil)
@@ -59,7 +66,7 @@ func (l *Log) CheckFiles() error {
 				"remedy", "take a backup of the state before you stop the process; if the files were only moved, move them back")
 		}
 	}
-	return l.missing()
+	return known, l.missing()
 }
 
 // checkBeforeWrite calls CheckFiles if the directory has changed. It returns an error if the write must be refused.
@@ -78,8 +85,11 @@ func (l *Log) checkBeforeWrite() error {
 	if l.missing() == nil && os.SameFile(before, now) && before.ModTime().Equal(now.ModTime()) {
 		return nil
 	}
-	l.presence.dir = now
-	if missing := l.CheckFiles(); l.opts.OnMissing == nil {
+	known, missing := l.checkFiles()
+	if known { // otherwise the next write tries again
+		l.presence.dir = now
+	}
+	if l.opts.OnMissing == nil {
 		return missing
 	}
 	return nil

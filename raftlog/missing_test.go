@@ -131,6 +131,33 @@ func TestFilesThatARestartWouldFindAreNotMissing(t *testing.T) {
 	require.NoError(t, err, "a failed check proves nothing")
 }
 
+// failingList is the operating system's file system. It lists no directory while err is set.
+type failingList struct {
+	raftlog.FS
+	err error
+}
+
+func (f *failingList) List(dir string) ([]string, error) {
+	if f.err != nil {
+		return nil, f.err
+	}
+	return f.FS.List(dir)
+}
+
+func TestWriteRepeatsAFailedCheckOfTheFiles(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows deletes no open file")
+	}
+	dir, fs := t.TempDir(), &failingList{FS: raftlog.OS()}
+	a := newAppender(t, dir, raftlog.Options{FS: fs})
+	require.NoError(t, a.append(1))
+	require.NoError(t, os.Remove(filepath.Join(dir, "0000000001.log")))
+	fs.err = syscall.EMFILE
+	require.NoError(t, a.append(1), "a failed check proves nothing")
+	fs.err = nil
+	require.ErrorIs(t, a.append(1), raftlog.ErrMissing)
+}
+
 // The files may go between a check and the step that relies on it.
 func TestMissingFilesNeverStopTheLog(t *testing.T) {
 	for at := 1; at < 40; at++ {
