@@ -246,6 +246,13 @@ func TestLimitsUncommittedSizeByDefault(t *testing.T) {
 // A leader that read a long tail from a slow disk would be deposed meanwhile, and so would each successor.
 // The member checks its count against the entries after each step: see CheckInvariants.
 func TestLimitsLeaderCountsALongTailWithoutReading(t *testing.T) {
+	t.Run("by default", func(t *testing.T) { countLongTail(t, stored{}, func(*testMember) {}) })
+	t.Run("with BackgroundFetch", func(t *testing.T) {
+		countLongTail(t, stored{config: backgroundFetch}, func(l *testMember) { l.finishFetch(l.takeFetch()) })
+	})
+}
+
+func countLongTail(t *testing.T, start stored, applyFirst func(*testMember)) {
 	receive := func(l *testMember, term, after uint64, size int) {
 		ents := entries(after+1, terms(term, 10, term+1)...)
 		for i, e := range ents {
@@ -261,8 +268,9 @@ func TestLimitsLeaderCountsALongTailWithoutReading(t *testing.T) {
 		"the member has restarted":    func(l *testMember) { l.conf.Applied = 1; l.restart() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := startMember(t, stored{})
+			l := startMember(t, start)
 			receive(l, 1, 0, 1<<20)
+			applyFirst(l)
 			meanwhile(l)
 			l.become(raft.StateCandidate)
 			withoutReading := func(m *raftpb.Message) {
