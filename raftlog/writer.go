@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/raft/raft/internal/core/hooks"
 )
 
 // Writer combines the batches of many goroutines: the batches that arrive during one write are all
@@ -110,19 +112,25 @@ func (w *Writer) run() {
 		for _, s := range work {
 			batches = append(batches, s.batch)
 		}
-		err := w.log.write(batches)
-		refused := err != nil && w.log.Err() == nil
-		for _, s := range work {
-			if refused && len(work) > 1 {
-				// One of the batches caused the error. Write each alone, so the others succeed.
-				err = w.log.write([]*Batch{s.batch})
-			}
-			s.done(err)
-		}
+		w.log.WriteEach(hooks.Key{}, batches, func(i int, err error) { work[i].done(err) })
 		clear(work)
 		clear(batches)
 		batches = batches[:0]
 		w.confirmLater()
+	}
+}
+
+// WriteEach is only for the simulation of package replica, and not part of the API. It is one write of a Writer, and
+// calls done with the result of each batch, in their order.
+func (l *Log) WriteEach(_ hooks.Key, batches []*Batch, done func(i int, err error)) {
+	err := l.write(batches)
+	refused := err != nil && l.Err() == nil
+	for i := range batches {
+		if refused && len(batches) > 1 {
+			// One of the batches caused the error. Write each alone, so the others succeed.
+			err = l.write(batches[i : i+1])
+		}
+		done(i, err)
 	}
 }
 

@@ -6,7 +6,7 @@
 //	groups     the core, engines, runners             appliers; the waits that gather calls and commits
 //	host       opening the directory, starting and    most checks of Config; closing; the clock, and its
 //	           removing groups, effects, a full disk  catching up on ticks
-//	log        raftlog with Synchronous, in memory    raftlog.Writer; preparing files in the background
+//	log        raftlog with Synchronous, in memory    a Writer's queue; preparing files in the background
 //	network    frames; transport.Contacts: addresses, sockets, TLS, timeouts, pauses between attempts; the second
 //	           greetings, ending connections, causes  lane's connection; forgetting unused hosts; two processes
 //	           of failures, ended processes           with one directory

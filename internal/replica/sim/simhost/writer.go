@@ -3,6 +3,7 @@ package simhost
 import (
 	"time"
 
+	"github.com/raft/raft/internal/core/hooks"
 	"github.com/raft/raft/raftlog"
 )
 
@@ -39,14 +40,8 @@ func (w *writer) end(log *raftlog.Log, took time.Duration) error {
 	for i, b := range w.writing {
 		batches[i] = b.batch
 	}
-	err := log.Write(batches...)
-	refused := err != nil && log.Err() == nil
-	for _, b := range w.writing {
-		if refused && len(w.writing) > 1 {
-			err = log.Write(b.batch)
-		}
-		b.done(err)
-	}
+	log.WriteEach(hooks.Key{}, batches, func(i int, err error) { w.writing[i].done(err) })
+	_ = log.Write() // confirms that write, as a raftlog.Writer does after a pause
 	w.attempted, w.writing = w.attempted+len(w.writing), nil
 	w.stats.Writes, w.stats.Time = w.stats.Writes+1, w.stats.Time+took
 	return log.Err()
