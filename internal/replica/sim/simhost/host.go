@@ -92,6 +92,8 @@ type Host struct {
 	steps     int       // the number of calls of Step
 	slowReads bool
 	fetches   []*EntryFetch // those that have begun, and that TakeFetches has not returned
+	// watchesRoom: the next tick calls CheckRoom without a signal.
+	watchesRoom bool
 }
 
 // Open opens a host, like replica.NewHost and replica.Open do.
@@ -221,9 +223,21 @@ func (h *Host) Tick() {
 	h.ticked = true
 	h.stopping = slices.DeleteFunc(h.stopping, (*Member).tickStopping)
 	h.kernel.MeasureLoad(h.writer.statsAt(h.clock.ticks))
-	h.kernel.CheckRoom(h.clock.ticks)
-	if h.clock.ticks%datadir.AuditorTicks == 0 {
+	if h.watchesRoom || isSignalled(h.kernel.MaybeFull()) {
+		h.watchesRoom = h.kernel.CheckRoom(h.clock.ticks)
+	}
+	if h.clock.ticks%datadir.AuditorTicks == 0 && isSignalled(h.kernel.Noted()) {
 		h.kernel.SaveNotes(false)
+	}
+}
+
+// isSignalled takes a signal, if one waits.
+func isSignalled(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
 	}
 }
 
@@ -281,4 +295,8 @@ func (h *Host) Lost(id uint64) { h.network.disconnect(id) }
 func (h *Host) Rejected(id uint64) { h.network.reject(id) }
 
 // Fill appends an entry of this size to the log of Options.Neighbour.
-func (h *Host) Fill(size int) error { return h.neighbour.fill(size) }
+func (h *Host) Fill(size int) error {
+	err := h.neighbour.fill(size)
+	h.watchesRoom = h.watchesRoom || h.kernel.Log().Full() != nil // a running group would send that signal
+	return err
+}
