@@ -14,6 +14,10 @@ func (r *machineRun) performEvent(e machineEvent) {
 		}
 		return
 	}
+	if e.what == eventFlaky {
+		r.flaky[e.member] = flakiness{oneIn: e.other, until: r.now + e.length}
+		return
+	}
 	h, other := r.host(e.member), r.host(e.other)
 	if h == nil || h.sim == nil {
 		return

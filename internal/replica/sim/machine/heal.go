@@ -18,6 +18,7 @@ const probationSteps = 2560 * stepsPerTick
 // member can serve a client.
 func (r *machineRun) heal() {
 	clear(r.cut)
+	clear(r.flaky)
 	r.lasting = nil
 	for _, h := range r.hosts {
 		h.stalledUntil, h.slowUntil, h.lagUntil, h.fullUntil, h.startAt, h.powerIn = 0, 0, 0, 0, 0, -1

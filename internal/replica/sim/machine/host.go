@@ -86,7 +86,7 @@ func (h *machineHost) newDisk() {
 			return syscall.ENOSPC
 		}
 		if h.powerIn < 0 {
-			return nil
+			return h.flake(op)
 		}
 		h.powerIn--
 		if h.powerIn >= 0 {
@@ -113,6 +113,8 @@ func (r *machineRun) start(h *machineHost) {
 	}
 	if h.off {
 		r.crash(h, true, 10)
+	} else if errors.Is(err, errFlaky) {
+		r.crash(h, false, 10)
 	} else if err != nil {
 		r.fail(Recovers, "host %d fails to restart: %v", h.id, err)
 	}

@@ -147,6 +147,7 @@ func (r *machineRun) revert(h *machineHost, how uint64, mute int) {
 	}
 	for _, host := range []*machineHost{h, w} {
 		host.stalledUntil, host.lagUntil, host.fullUntil, host.powerIn = 0, 0, 0, -1
+		delete(r.flaky, host.id)
 	}
 	r.lasting = slices.DeleteFunc(r.lasting, func(f *lastingFault) bool { return f.kind == faultName && (f.host == h || f.host == w) })
 	pair := [2]uint64{min(h.id, w.id), max(h.id, w.id)}

@@ -108,7 +108,7 @@ func plansOf(seed uint64) (plans []*machinePlan) {
 		plans = append(plans, newReadsPlan(seed))
 	}
 	if seed%rotEvery == 5 {
-		plans = append(plans, withAims(newRotPlan(seed)))
+		plans = append(plans, withFlakyFiles(withAims(newRotPlan(seed))))
 	}
 	if isLoadSeed(seed) {
 		plans = append(plans, newLoadPlan(seed))
@@ -116,9 +116,9 @@ func plansOf(seed uint64) (plans []*machinePlan) {
 	if seed%divergenceEvery == 6 {
 		plans = append(plans, newDivergencePlan(seed))
 	}
-	plans = append(plans, withAims(newPlan(seed)))
+	plans = append(plans, withFlakyFiles(withAims(newPlan(seed))))
 	if seed%peersEvery == 0 {
-		plans = append(plans, withAims(newPeersPlan(seed)))
+		plans = append(plans, withFlakyFiles(withAims(newPeersPlan(seed))))
 	}
 	if seed%aimedTrialsEvery == 3 {
 		plans = append(plans, newAimedTrialsPlan(seed))

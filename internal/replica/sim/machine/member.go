@@ -89,7 +89,7 @@ func (r *machineRun) tend(m *machineMember) error {
 			err = r.startedAfterLoss(m, err)
 		}
 	}
-	if errors.Is(err, replica.ErrFull) || errors.Is(err, errStateDisk) {
+	if errors.Is(err, replica.ErrFull) || errors.Is(err, errStateDisk) || errors.Is(err, errFlaky) {
 		const retrySteps = 20
 		m.startAt = r.now + retrySteps
 		return nil

@@ -112,6 +112,10 @@ func (r *peersRun) performEvent(e machineEvent) {
 		}
 		return
 	}
+	if e.what == eventFlaky {
+		r.machineRun.performEvent(e)
+		return
+	}
 	if r.host(e.member) == nil {
 		return
 	}
@@ -216,6 +220,8 @@ func (r *peersRun) stepServer(s *peerServer) {
 		const powerLost = true
 		down := leastDownSteps + int(r.plan.noise(h.id, h.lives, downSalt)%downSpread)
 		r.crash(h, powerLost, down)
+	case errors.Is(err, errFlaky) && s.sim == nil:
+		r.crash(h, false, leastDownSteps)
 	case errors.Is(err, replica.ErrRemoved) && s.displaced:
 		r.wipe(s, leastDownSteps) // the operator moves the directory aside
 	case err != nil:

@@ -29,6 +29,7 @@ func (r *peersRun) heal() {
 		r.step()
 	}
 	clear(r.cut)
+	clear(r.flaky)
 	r.wrongNames = nil
 	for _, s := range r.servers {
 		h := s.host

@@ -31,6 +31,7 @@ type machineRun struct {
 	// reach each other.
 	cut        map[[2]uint64]int
 	lasting    []*lastingFault
+	flaky      map[uint64]flakiness // by the id of the host
 	triggers   triggers
 	recovering bool   // the faults have ended, and an operator looks after the groups
 	served     uint64 // the number of commands that serve has sent in addition to the plan
@@ -60,7 +61,7 @@ func (t *Test) run(p *machinePlan) *Broken {
 }
 
 func (t *Test) newRun(p *machinePlan) *machineRun {
-	return &machineRun{Test: t, plan: p, name: "host", cut: map[[2]uint64]int{}}
+	return &machineRun{Test: t, plan: p, name: "host", cut: map[[2]uint64]int{}, flaky: map[uint64]flakiness{}}
 }
 
 func (r *machineRun) perform() *Broken {
