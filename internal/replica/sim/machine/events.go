@@ -83,6 +83,8 @@ func (r *machineRun) performIn(m *machineMember, e machineEvent) {
 		r.diverge(m, e)
 	case eventFail:
 		r.failCalls(m, e)
+	case eventRetire:
+		r.retire(m)
 	case eventHang:
 		m.hangsUntil = r.now + e.length
 	case eventJoiners:

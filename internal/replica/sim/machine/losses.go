@@ -151,7 +151,7 @@ func (g *machineGroup) expects(m *machineMember) bool {
 	})
 }
 
-// operate removes useless members, and restarts new members that know none of the current ones.
+// operate removes useless members, and restarts members without a log that know none of the current ones.
 func (r *machineRun) operate() {
 	for _, g := range r.running() {
 		v := g.newest()
@@ -168,6 +168,7 @@ func (r *machineRun) operate() {
 			case m.lost != nil || m.foreign:
 				r.ask(leader, machineEvent{what: eventRemove, other: m.host.id})
 			case waitsToJoin && m.isOutdated(v):
+				m.outdated = true
 				m.stop()
 			}
 		}

@@ -126,6 +126,9 @@ func plansOf(seed uint64) (plans []*machinePlan) {
 	if seed%growthEvery == 1 {
 		plans = append(plans, newGrowthPlan(seed))
 	}
+	if seed%turnoverEvery == 7 {
+		plans = append(plans, withFlakyFiles(newTurnoverPlan(seed)))
+	}
 	for n := range uint64(briefRuns) {
 		plans = append(plans, newBriefPlan(seed, n))
 	}

@@ -31,6 +31,7 @@ type machineMember struct {
 	// with are the hosts that were started together with this one, to be added.
 	with    []uint64
 	members map[uint64]string // as configured at the last start
+	outdated bool // the operator has found that none of those is a voter any more, and lists the current ones
 	// lost is set if the member's host has lost its disk. foreign: this member does not exist, but
 	// its id was added with the address of a host of the other cluster.
 	lost    *loss
@@ -140,7 +141,7 @@ func (r *machineRun) configured(m *machineMember) (members map[uint64]string, jo
 	addressReused := r.beside != nil && r.beside.reused == id
 	listsOthers := !join || variant > 1 || addressReused
 	if listsOthers {
-		listsCurrent := !m.founder || m.returned && !m.alone()
+		listsCurrent := !m.founder || m.returned && !m.alone() || m.outdated
 		if listsCurrent {
 			maps.Copy(members, g.newest().Members)
 			maps.DeleteFunc(members, func(id uint64, _ string) bool { return g.member(id).foreign })

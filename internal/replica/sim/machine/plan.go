@@ -418,7 +418,7 @@ func parsePlan(text string) (*machinePlan, error) {
 			return nil, fmt.Errorf("rafttest: Machine.Schedule has the invalid line %q (copy the schedule unchanged from a failure): %w",
 				line, err)
 		}
-		if known := slices.Concat(eventKinds, []string{eventFlaky}, programKinds, imageKinds, aliasKinds, rotKinds, loadKinds, nameKinds, volumeKinds, lastingKinds, trialKinds, aimedTrialKinds); !slices.Contains(known, e.what) {
+		if known := slices.Concat(eventKinds, []string{eventFlaky, eventRetire}, programKinds, imageKinds, aliasKinds, rotKinds, loadKinds, nameKinds, volumeKinds, lastingKinds, trialKinds, aimedTrialKinds); !slices.Contains(known, e.what) {
 			return nil, fmt.Errorf("rafttest: Machine.Schedule has the unknown event %q (copy the schedule unchanged from a failure); the known events are %v", e.what, known)
 		}
 		p.events = append(p.events, e)
