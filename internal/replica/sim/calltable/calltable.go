@@ -20,6 +20,7 @@ const (
 	Commit   Call = "Commit"
 	Clear    Call = "Commit(0)"
 	Restore  Call = "Restore"
+	Resume   Call = "ResumeDamaged"
 	Snapshot Call = "Snapshot or Digest"
 	Function Call = "a function of Snapshot or Digest"
 	Sync     Call = "Sync"
@@ -39,6 +40,7 @@ var beside = map[Call][]Call{
 	At:       {Function, Sync},
 	Apply:    {Function, Sync},
 	Commit:   {Function, Sync},
+	Resume:   {Function},
 	Snapshot: {Function, Sync, Read},
 	Read:     {Snapshot, Function, Sync, Read},
 	Sync:     {At, Apply, Commit, Snapshot, Function, Read},
@@ -82,7 +84,7 @@ var (
 		restoring:  {Restore: restored},
 		restored:   {Commit: idle},
 		failed:     {Function: failed, Sync: failed},
-		damaged:    {Clear: cleared, Function: damaged},
+		damaged:    {Clear: cleared, Resume: idle, Function: damaged},
 	}
 )
 

@@ -27,6 +27,7 @@ func TestCallsOutsideTheTableAreReported(t *testing.T) {
 		"Sync after Restore":         {done: []Call{Applied, Clear, At, Restore}, last: Sync, want: "Sync is called between Restore and Commit"},
 		"Restore without Commit(0)":  {done: []Call{Applied, At}, last: Restore, want: "Restore is called after At"},
 		"Apply without its position": {inMemory: true, last: Apply, want: "Apply is called between two batches"},
+		"an intact state resumes":    {done: []Call{Applied}, last: Resume, want: "ResumeDamaged is called between two batches"},
 		"a batch before Applied":     {last: At, want: "At is called before Applied"},
 	} {
 		var got string

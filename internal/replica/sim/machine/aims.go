@@ -3,6 +3,8 @@ package machine
 import (
 	"fmt"
 	"slices"
+
+	"github.com/raft/raft/internal/replica/sim/simhost"
 )
 
 // A fault at a random time seldom meets work that takes only a few messages. So any event can have an aim. Such an
@@ -35,11 +37,15 @@ const (
 	duringRestore    moment = "restore"    // the subject has some pieces of a restore
 	duringComparison moment = "comparison" // the subject compares the states
 	duringHandover   moment = "handover"   // the leader hands over to the subject
+	duringApply      moment = "apply"      // the state machine of the subject has tasks
+	duringInstall    moment = "install"    // one of those is to restore a snapshot
+	duringSave       moment = "save"       // the subject writes or removes a snapshot
 	// afterStrike begins when the event strikes that was armed just before. The roles stay the same.
 	afterStrike moment = "next"
 )
 
-var moments = []moment{duringBootstrap, duringAdmission, duringPromotion, duringRepair, duringRestore, duringComparison, duringHandover}
+var moments = []moment{duringBootstrap, duringAdmission, duringPromotion, duringRepair, duringRestore, duringComparison, duringHandover,
+	duringApply, duringInstall, duringSave}
 
 // target is a role that members have when a moment begins.
 type target string
@@ -230,6 +236,12 @@ func (s scene) isSubject(m *machineMember, of moment) bool {
 		return m.sim.Underway().Restoring
 	case duringComparison:
 		return m.sim.Underway().Comparing
+	case duringApply:
+		return m.sim.Jobs(simhost.Apply) > 0
+	case duringInstall:
+		return m.sim.Installs()
+	case duringSave:
+		return m.sim.Jobs(simhost.Tidy) > 0
 	case duringHandover:
 		return s.leader != nil && s.leader.sim.Underway().Heir == m.sim.ID()
 	}

@@ -79,6 +79,8 @@ func (r *machineRun) performIn(m *machineMember, e machineEvent) {
 		m.sim.Lead(e.other)
 	case eventRot, eventSpoil:
 		r.rot(m, e)
+	case eventFlaw:
+		r.reportFlaw(m, e.length)
 	case eventDiverge:
 		r.diverge(m, e)
 	case eventFail:

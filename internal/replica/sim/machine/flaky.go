@@ -45,6 +45,11 @@ func withFlakyFiles(p *machinePlan) *machinePlan {
 	return p
 }
 
+// endsRepair reports whether err is an I/O error of that fault during a repair. Unlike a lack of space, it may stop the member.
+func (m *machineMember) endsRepair(err error) bool {
+	return errors.Is(err, errFlaky) && errors.Is(err, syscall.EIO) && m.sim.Damaged()
+}
+
 // flake returns the error with which an operation fails because of that fault, or nil.
 func (h *machineHost) flake(op memfs.Op) error {
 	const salt = 71

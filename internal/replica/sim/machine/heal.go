@@ -42,6 +42,9 @@ func (r *machineRun) heal() {
 	r.waitUntil(r.atRest, "apply the entry with its cluster ID")
 	r.checkAlarmsEnd()
 	r.checkVersions()
+	if r.plan.lastSnapshots {
+		r.checkSnapshots()
+	}
 	if groups := r.running(); r.failure == nil && len(groups) > 0 && r.plan.noise(16)%6 == 0 {
 		r.checkStalledLeader(groups[0])
 	}

@@ -110,6 +110,9 @@ func plansOf(seed uint64) (plans []*machinePlan) {
 	if seed%rotEvery == 5 {
 		plans = append(plans, withFlakyFiles(withAims(newRotPlan(seed))))
 	}
+	if seed%repairsEvery == 3 {
+		plans = append(plans, withFlakyFiles(newRepairsPlan(seed)))
+	}
 	if isLoadSeed(seed) {
 		plans = append(plans, newLoadPlan(seed))
 	}

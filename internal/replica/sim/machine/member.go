@@ -29,9 +29,9 @@ type machineMember struct {
 	returns, returned bool
 	term, vote        uint64 // the last durable ones
 	// with are the hosts that were started together with this one, to be added.
-	with    []uint64
-	members map[uint64]string // as configured at the last start
-	outdated bool // the operator has found that none of those is a voter any more, and lists the current ones
+	with     []uint64
+	members  map[uint64]string // as configured at the last start
+	outdated bool              // the operator has found that none of those is a voter any more, and lists the current ones
 	// lost is set if the member's host has lost its disk. foreign: this member does not exist, but
 	// its id was added with the address of a host of the other cluster.
 	lost    *loss
@@ -121,7 +121,7 @@ func (r *machineRun) optionsWith(m *machineMember, members map[uint64]string, jo
 		Group: m.group.id, Members: members, Join: join, Dir: m.dir, SnapshotBytes: r.plan.snapshotBytes,
 		Random: rand.New(rand.NewPCG(r.plan.noise(m.host.id, m.host.lives, m.group.id, uint64(r.now)), 0)),
 		Now:    func() time.Duration { return time.Duration(r.now) * stepLength },
-		Disk:   m.disk(), MayDiverge: r.plan.has(eventDiverge),
+		Disk:   m.disk(), MayDiverge: r.plan.has(eventDiverge), Resumes: r.plan.resumes,
 		Synced: func() { // the state is durable now; a power failure may lose later changes
 			if !r.closes {
 				m.synced = r.copyDir(m.dir)
@@ -192,6 +192,9 @@ func (r *machineRun) checkEnded(m *machineMember) {
 	if misuse := m.sim.Misuse(); misuse != nil {
 		r.fail(TableOfCalls, "%v calls its state machine in a way that replica.Machine forbids: %v", m, misuse)
 	}
+	if blocked := m.sim.Blocked(); blocked != nil {
+		r.fail(Recovers, "%v was repaired, but cannot begin a snapshot or a backup: %v", m, blocked)
+	}
 	if err == nil {
 		return
 	}
@@ -200,7 +203,7 @@ func (r *machineRun) checkEnded(m *machineMember) {
 		m.gone = true
 	case errors.Is(err, replica.ErrIdentity) && m.lost != nil:
 		r.refused(m)
-	case errors.Is(err, errStateDisk):
+	case errors.Is(err, errStateDisk), m.endsRepair(err):
 		r.restartLater(m)
 	case errors.Is(err, raft.ErrDataLoss) && m.host.image.runs():
 		m.startAt = noTimeout

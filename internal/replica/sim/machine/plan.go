@@ -34,6 +34,8 @@ type machinePlan struct {
 	supervised      bool // a member that is refused after the loss of its disk starts again and again
 	brief           bool // the run ends with its last event (aims_growth.go)
 	rounds          bool // the trials are rounds of aimed faults (aims_trials.go)
+	resumes         bool // a state machine on disk is a replica.Resumer (repairs.go)
+	lastSnapshots   bool // the run includes checkSnapshots
 	// nonVoter is the number of the server that has replica.Config.NonVoter, or 0.
 	nonVoter uint64
 	// verifyTicks is the value of replica.Config.VerifyEvery.
@@ -106,6 +108,7 @@ func newPlan(seed uint64) *machinePlan {
 	p := &machinePlan{seed: seed, groups: 1, founders: []uint64{3, 3, 3, 3, 1, 2, 5}[rng.IntN(7)], snapshotBytes: 200 + rng.Int64N(3000)}
 	p.rests = rng.IntN(3) == 0
 	p.slowReads = p.hasSlowReads()
+	p.lastSnapshots = p.noise(73)%2 == 0 // the other runs keep their long logs for the last checks
 	defer p.addReturns()
 	defer p.unname()
 	defer p.addLasting()
@@ -333,6 +336,8 @@ func (p *machinePlan) text(command func(n uint64) string) string {
 	mention(p.onRequest, onRequestSign)
 	mention(p.brief, briefSign)
 	mention(p.supervised, supervisedSign)
+	mention(p.resumes, resumesSign)
+	mention(p.lastSnapshots, lastSnapshotsSign)
 	mention(p.mostTaken > 0, fmt.Sprintf(takenSign+"%d bytes", p.mostTaken))
 	mention(p.verifyTicks > 0, fmt.Sprintf(verifySign+"%d ticks", p.verifyTicks))
 	b.WriteByte('\n')
@@ -361,6 +366,9 @@ const (
 	supervisedSign = ", supervised"
 	slowReadsSign  = ", slow reads"
 	takenSign      = ", corrupt members take "
+
+	resumesSign       = ", corrupt members resume"
+	lastSnapshotsSign = ", with snapshots at the end"
 )
 
 func parsePlan(text string) (*machinePlan, error) {
@@ -379,6 +387,8 @@ func parsePlan(text string) (*machinePlan, error) {
 	p.slowReads = strings.Contains(lines[0], slowReadsSign)
 	p.onRequest = strings.Contains(lines[0], onRequestSign)
 	p.supervised = strings.Contains(lines[0], supervisedSign)
+	p.resumes = strings.Contains(lines[0], resumesSign)
+	p.lastSnapshots = strings.Contains(lines[0], lastSnapshotsSign)
 	p.brief = strings.Contains(lines[0], briefSign)
 	p.rounds = strings.Contains(lines[0], aimedTrialsSign)
 	p.beside = strings.Contains(lines[0], besideSign)

@@ -16,7 +16,7 @@ const (
 	eventSpoil = "spoil" // host M is killed, the snapshot files of its member are damaged, and it starts again after N steps
 )
 
-var rotKinds = []string{eventRot, eventSpoil, eventFail, eventDiverge}
+var rotKinds = []string{eventRot, eventSpoil, eventFail, eventDiverge, eventFlaw}
 
 // One of rotEvery seeds has a run with these faults. The number is odd, because raftsim tests a state on disk with the even seeds.
 const rotEvery = 7
@@ -100,13 +100,14 @@ func (m *machineMember) isLastDonor() bool {
 }
 
 // rot damages a member, if another one is left whose state is good, and which the logs of the damaged ones reach back to.
+// A member that can resume needs none.
 func (r *machineRun) rot(m *machineMember, e machineEvent) {
 	g := m.group
 	if !m.begun || m.sim.Applied() == 0 || m.sim.View().Ended {
 		return
 	}
 	g.cutAt = max(g.cutAt, m.sim.NewestSnapshot(), m.sim.FirstIndex()-1)
-	if !m.hasOtherDonor() {
+	if !m.hasOtherDonor() && !r.canResume() {
 		return
 	}
 	m.state.rotten = true

@@ -38,6 +38,14 @@ func (s *sumOnDisk) Commit(index uint64) error {
 
 func TestDamagedMembersAreMended(t *testing.T) { runPlans(t, tier.Size[uint64](4, 300), newRotPlan) }
 
+func TestDamageMayStrikeHalfDoneWork(t *testing.T) {
+	runPlans(t, tier.Size[uint64](6, 200), newRepairsPlan)
+}
+
+func TestAbsentMemberFollowsNewOnes(t *testing.T) {
+	runPlans(t, tier.Size[uint64](3, 60), newTurnoverPlan)
+}
+
 func TestDivergedMembersGiveNoAnswers(t *testing.T) {
 	runPlans(t, tier.Size[uint64](4, 100), newDivergencePlan)
 }

@@ -113,6 +113,26 @@ func (t *machineTruth) checkSnapshot(c *machineClient) {
 	}
 }
 
+// checkSnapshots checks that each member can take a snapshot after the faults. It has served a command just before.
+func (r *machineRun) checkSnapshots() {
+	var members []*machineMember
+	for _, g := range r.running() {
+		members = append(members, slices.DeleteFunc(slices.Clone(g.members), func(m *machineMember) bool { return !g.has(m) })...)
+	}
+	calls := map[*machineMember]*machineClient{}
+	r.waitUntil(func() bool {
+		members = slices.DeleteFunc(members, func(m *machineMember) bool {
+			if c := calls[m]; c == nil || errors.Is(c.err, replica.ErrFull) { // a member refuses for a moment after its disk was full
+				calls[m] = r.askFor(m, machineEvent{what: eventSnapshot})
+			} else if c.err != nil {
+				r.fail(Recovers, "%s on %v fails, although all faults have ended: %v", c.describe(), m, c.err)
+			}
+			return calls[m].over
+		})
+		return len(members) == 0 && r.atRest()
+	}, "take a snapshot on each member after all faults have ended")
+}
+
 // checkAlarm checks that no member is reported as diverged without eventDiverge. The other rules notice if one really is.
 func (r *machineRun) checkAlarm(m *machineMember, diverged bool) {
 	if diverged && !m.group.hasDiverged() {

@@ -42,6 +42,7 @@ type stateFaults struct {
 	failsUntil int
 	// rotten: the state may be damaged. hasGoodSnapshot: the member has begun to restore a good one since.
 	rotten, hasGoodSnapshot bool
+	flawedUntil             int // the step at which the effect of eventFlaw ends, or 0
 	divergence
 }
 
@@ -77,6 +78,10 @@ func (r *machineRun) tendState(m *machineMember) {
 	s := &m.state
 	if r.recovering {
 		s.failsUntil = 0
+	}
+	if m.sim != nil && s.flawedUntil > 0 && (r.now >= s.flawedUntil || r.recovering) {
+		m.sim.ReportFlaw(false)
+		s.flawedUntil, m.host.active = 0, true
 	}
 	if m.sim != nil {
 		s.rotten = m.sim.Damaged()

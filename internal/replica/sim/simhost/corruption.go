@@ -22,6 +22,19 @@ func (m *Member) noteDamage() {
 	}
 }
 
+// checkRepaired is called when a repair has ended, and the runner has no tasks. A snapshot must be able to begin then.
+func (m *Member) checkRepaired() {
+	job, err := m.runner.BeginJob()
+	if err != nil {
+		m.blocked = err
+		return
+	}
+	job.End(nil)
+}
+
+// Blocked returns why no snapshot or backup could begin after a repair, or nil.
+func (m *Member) Blocked() error { return m.blocked }
+
 // SetFlawed is like replica.Member.ReportFlaw, for a cause that may pass. A flawed member gives its state to no other.
 func (m *Member) SetFlawed(flawed bool) {
 	var cause error

@@ -167,6 +167,7 @@ func (h *Host) Start(o MemberOptions) (*Member, error) {
 		observed: observe(machine.Hosted(), machine.NewResult, o.Synced), slots: host.NewLimit(host.MaxCalls),
 	}
 	m.observed.disk, m.observed.mayDiverge = cmp.Or(o.Disk, &Disk{}), o.MayDiverge
+	m.observed.resumes = o.Resumes
 	if m.observed.Persistent() == nil {
 		m.observed.disk.Taint = 0
 	}

@@ -27,6 +27,9 @@ type observedMachine struct {
 	failed bool
 	// mayDiverge is MemberOptions.MayDiverge.
 	mayDiverge bool
+	// resumes is MemberOptions.Resumes. resumed: ResumeDamaged was called in the present run of tasks.
+	resumes, resumed bool
+	committed        uint64 // the index of the last Commit
 	// synced is called after each Sync of a state machine that keeps its state on disk.
 	synced func()
 	// newResult returns a pointer to a variable for a result.
@@ -130,10 +133,14 @@ func (m *observedMachine) Digester() func() (func(io.Writer) error, error) {
 }
 
 func (m *observedMachine) Persistent() runner.Persistent {
-	if disk := m.AnyMachine.Persistent(); disk != nil {
-		return observedDisk{Persistent: disk, machine: m}
+	disk := observedDisk{Persistent: m.AnyMachine.Persistent(), machine: m}
+	switch {
+	case disk.Persistent == nil:
+		return nil
+	case m.resumes:
+		return observedResumer{disk}
 	}
-	return nil
+	return disk
 }
 
 type observedDisk struct {
@@ -143,11 +150,15 @@ type observedDisk struct {
 
 func (d observedDisk) Applied() (index uint64, err error) {
 	err = d.machine.calls.Do(calltable.Applied, func() error { index, err = d.Persistent.Applied(); return err })
+	d.machine.committed = index
 	return index, err
 }
 
 func (d observedDisk) Commit(index uint64) error {
-	commit := func() error { return d.Persistent.Commit(index) }
+	commit := func() error {
+		d.machine.committed = index
+		return d.Persistent.Commit(index)
+	}
 	if index == 0 {
 		return d.machine.replace(calltable.Clear, commit)
 	}

@@ -39,6 +39,8 @@ type MemberOptions struct {
 	Disk *Disk
 	// MayDiverge makes any state machine a replica.Digester, and lets Restore read Disk.Taint.
 	MayDiverge bool
+	// Resumes makes any state machine on disk a replica.Resumer.
+	Resumes bool
 	// SnapshotBytes: the member takes a snapshot after this many bytes of commands.
 	SnapshotBytes int64
 	Random        *rand.Rand
@@ -115,10 +117,11 @@ type Member struct {
 
 	slots *host.Limit
 
-	mustRun bool            // the runner has tasks
-	given   []*raftpb.Entry // the entries in the runner's tasks
-	running *coroutine      // nil unless the runner waits for the time of its machine
-	tidy    []tidyJob
+	mustRun  bool            // the runner has tasks
+	given    []*raftpb.Entry // the entries in the runner's tasks
+	installs bool            // one of those tasks restores a snapshot
+	running  *coroutine      // nil unless the runner waits for the time of its machine
+	tidy     []tidyJob
 	// later are tasks that the runner has not got yet. See submit.
 	later []engine.Task
 
@@ -134,6 +137,7 @@ type Member struct {
 	// resigning counts down the ticks for which a stopping member waits for another member to lead.
 	resigning int
 	err       error  // why the group has ended, or nil
+	blocked   error  // see Blocked
 	lastWrite int    // the number of the last batch that was submitted before the group ended
 	release   func() // lets the group be started again
 }
@@ -150,6 +154,7 @@ func (m *Member) submit(t engine.Task) {
 
 func (m *Member) give(t engine.Task) {
 	m.given = append(m.given, t.Entries...)
+	m.installs = m.installs || t.Restore != nil
 	if m.observed.spendsTime {
 		m.observed.batches.give(&t, m.group.Handed())
 	}
@@ -203,14 +208,18 @@ func (m *Member) Run(k Kind) error {
 }
 
 func (m *Member) runTasks() {
-	m.mustRun = false
+	m.mustRun, m.installs = false, false
 	damaged := m.Damaged()
 	m.runner.Run()
 	if m.err == nil { // otherwise the runner was stopped, and has only failed the calls
 		m.noteHanded(damaged || m.Damaged() || m.observed.failed)
 	}
-	if m.observed.failed {
+	if m.observed.failed || m.observed.resumed {
 		m.noteDamage()
+		m.observed.resumed = false
+	}
+	if damaged && !m.Damaged() && m.err == nil {
+		m.checkRepaired()
 	}
 }
 
