@@ -23,8 +23,11 @@ const eventDiverge = "diverge"
 // One of divergenceEvery seeds has a run with that fault. The number is odd, as rotEvery is.
 const divergenceEvery = 13
 
-// A member has stored a verdict after so many of its steps.
-const verdictSteps = 3 * stepsPerTick
+// A member has stored a verdict after verdictSteps of its steps. If that may have failed, verdictRetrySteps come first.
+const (
+	verdictSteps      = 3 * stepsPerTick
+	verdictRetrySteps = 12 * stepsPerTick
+)
 
 // besideDivergence are the events that keep the voters, and let each of them store a verdict.
 var besideDivergence = []string{
@@ -38,6 +41,7 @@ type divergence struct {
 	struck, replaced bool
 	// saidFor counts the steps since the member has said so. It had then given so many answers.
 	saidFor, answers int
+	retrySteps       int // those that are left of verdictRetrySteps
 	// restores is the number of calls of Restore before the state went wrong. It and answers refer to the run `of`.
 	restores int
 	of       *simhost.Member
@@ -106,7 +110,13 @@ func (r *machineRun) checkDivergence(m *machineMember) {
 	case s.saidFor > 0 && m.sim.Answers() > s.answers:
 		r.fail(simrule.Linearizability, "%v has answered a call from its wrong state, after it had said that it has diverged", m)
 	case s.saidFor > 0 || m.sim.SaysDiverged():
-		s.saidFor, s.answers = s.saidFor+1, m.sim.Answers()
+		s.answers = m.sim.Answers()
+		s.saidFor++
+		if s.saidFor < verdictSteps && r.now < r.flaky[m.host.id].until {
+			s.saidFor, s.retrySteps = 1, verdictRetrySteps
+		} else if s.retrySteps > 0 {
+			s.saidFor, s.retrySteps = 1, s.retrySteps-1
+		}
 	}
 }
 

@@ -117,7 +117,7 @@ func plansOf(seed uint64) (plans []*machinePlan) {
 		plans = append(plans, newLoadPlan(seed))
 	}
 	if seed%divergenceEvery == 6 {
-		plans = append(plans, newDivergencePlan(seed))
+		plans = append(plans, withFlakyFiles(newDivergencePlan(seed)))
 	}
 	plans = append(plans, withFlakyFiles(withAims(newPlan(seed))))
 	if seed%peersEvery == 0 {
