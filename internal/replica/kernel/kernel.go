@@ -252,11 +252,12 @@ func (k *Kernel) MeasureLoad(now raftlog.Stats) {
 	k.load.Waits(now.Waiting)
 }
 
-// SaveNotes stores new extents and times of comparisons. A failure is no reason to stop: the log reports a disk that is full or broken, and
-// the next extent causes another attempt.
+// SaveNotes stores new extents and times of comparisons. A failure is no reason to stop: the log reports a disk that is full or broken.
+// But it signals Noted again, because an idle cluster sends no further extent.
 func (k *Kernel) SaveNotes(last bool) {
 	if err := errors.Join(k.auditor.Save(), k.compared.Save(last)); err != nil {
 		k.logger.Debug("failed to save the last known log positions of the other members, "+
 			"or the time of the last state comparison", "err", err)
+		notify.Send(k.noted)
 	}
 }

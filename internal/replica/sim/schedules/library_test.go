@@ -388,6 +388,16 @@ var ofLibrary = []saved{
 		schedule: `seed 8000272, 5 members, snapshots after 2706 bytes, with lasting faults
 0 flap 0 144 1000000`,
 	},
+	{
+		name:   "an idle member saves an extent again after a failure",
+		undo:   replace("internal/replica/kernel/kernel.go", `notify.Send(k.noted)`, ``),
+		breaks: mutants.OneHistory,
+		schedule: `seed 1, 2 members, snapshots after 2000 bytes
+100 image 2 0 5
+100 flaky 1 1 1000000
+300 do 1 1 1000000
+600 revert 2 1 0`,
+	},
 }
 
 // trustsNewcomers lets each voter store and confirm the first directory id that a new member shows to it.
