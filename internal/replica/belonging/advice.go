@@ -264,7 +264,7 @@ func (a *enrolment) unanswered(members map[uint64]string) string {
 			why += ". " + SecondProcessAdvice
 		}
 	case unexplained > 0 && len(a.answers) == 0:
-		why += fmt.Sprintf(". Start those members too. If they are already running, "+
+		why += fmt.Sprintf(". Start those members too. If they were replaced, list the current ones in Config.Members. If they are already running, "+
 			"this member may have been added with an address other than %s: correct it with Move", own)
 	}
 	return why
