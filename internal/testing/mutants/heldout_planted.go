@@ -1,6 +1,7 @@
 package mutants
 
-// heldOutPlanted were written without a look at the simulator.
+// heldOutPlanted were written without a look at the simulator. It missed H191, H195 and H197 to H199, and then got
+// faults and rules of their kinds. So those five no longer show how well it finds unknown bugs.
 var heldOutPlanted = []Mutant{
 	{
 		Number: "H190", Name: "returned-stay-not-recorded", File: "internal/replica/belonging/joining.go",
