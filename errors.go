@@ -63,9 +63,9 @@ var (
 	// ErrTwoHistories first. Without that error, the loss is this member's own: replace it with an
 	// empty member with a new id. A *DataLossError holds the reason.
 	//
-	// Record such a loss on disk, and refuse to start the member again: after a leader change, it
-	// may not notice the same loss. Nor can it notice every loss, so replace a member that has lost
-	// data even without this error.
+	// If a leader has shown the loss, a last Ready has the mark HardState.DataLoss, which prevents
+	// a restart, as for ErrTwoHistories. A member cannot notice every loss, so replace one that has
+	// lost data even without this error.
 	ErrDataLoss = errors.New("raft: data loss")
 	// ErrTwoHistories: the leader's log contradicts an entry that this member has committed, or a term
 	// has two leaders. This member may hold the only copy of acknowledged writes.

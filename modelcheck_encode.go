@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/raft/raft/internal/core/confchange"
@@ -64,6 +65,7 @@ func (e *encoder) member(r *raft) {
 	if r.storingMark { // the last Ready has these values
 		e.Number(r.out.handedCommit)
 		e.Number(r.catchUp)
+		e.Flag(errors.Is(r.failed, ErrTwoHistories))
 	}
 	e.ID(r.id)
 	e.Number(r.term)

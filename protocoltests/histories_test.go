@@ -17,13 +17,13 @@ func contradiction() *raftpb.Message {
 	return &raftpb.Message{Type: raftpb.MsgApp, From: 2, To: 1, Term: 3, Index: 2, LogTerm: 3}
 }
 
-// saveMark handles the last Ready of a member that has found two histories.
+// saveMark handles the last Ready of a member that has found a loss of data.
 func (l *testMember) saveMark() {
 	l.t.Helper()
 	require.True(l.t, l.HasReady())
 	rd, err := l.Ready()
 	require.NoError(l.t, err)
-	require.True(l.t, rd.HardState.GetTwoHistories())
+	require.NotEqual(l.t, rd.HardState.GetTwoHistories(), rd.HardState.GetDataLoss(), "it has one of the marks")
 	require.Equal(l.t, raft.Ready{HardState: rd.HardState, MustSync: true, Mark: rd.Mark}, rd, "it holds nothing but the mark")
 	l.save(rd)
 	l.Advance()
@@ -58,16 +58,6 @@ func TestTwoHistoriesSurviveRestart(t *testing.T) {
 	assert.Equal(t, []uint64{3, 2, 2, 3}, []uint64{s.Term, s.Vote, s.Commit, s.LastIndex})
 	l.handle()
 	require.NoError(t, l.Campaign(), "it does not wait for the entries of the rejected history")
-}
-
-// A member's own loss has no mark: it is replaced, and holds nothing that a restart could overwrite.
-func TestTwoHistoriesMarkIsNotSetByOwnLoss(t *testing.T) {
-	l := startMember(t, stored{log: []uint64{1}})
-	l.handle()
-	require.ErrorIs(t, l.step(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, Term: 1, Commit: 5}), raft.ErrDataLoss)
-	_, err := l.Ready()
-	require.ErrorIs(t, err, raft.ErrDataLoss)
-	l.restart()
 }
 
 // Figure 8: the leader of term 3 lacks entry 2, which a leader of term 4 has committed. The member learns of that

@@ -102,6 +102,12 @@ func TestNodeThatHasStoppedAnswersDuringFetch(t *testing.T) {
 		"Stop": {(*raft.Node).Stop, nil},
 		"a fatal error": {func(n *raft.Node) {
 			_ = n.Step(context.Background(), &raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, To: 1, Term: 3, Epoch: 1, Commit: 99})
+			for rd := range n.Ready() {
+				n.Advance()
+				if rd.HardState.GetDataLoss() {
+					return
+				}
+			}
 		}, raft.ErrDataLoss},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -223,9 +223,7 @@ func TestStorageDataLossStopsMember(t *testing.T) {
 			assert.NotEmpty(t, loss.Reason)
 			assert.Contains(t, loss.Reason, tt.want)
 			assert.NotContains(t, loss.Reason, "=", "the reason is a sentence, without key=value pairs")
-			if tt.twoHistories {
-				l.saveMark()
-			}
+			l.saveMark()
 			requireStopped(t, l.RawNode, loss.Reason)
 		})
 	}

@@ -169,7 +169,7 @@ func indexNear(rng *rand.Rand, s raft.Storage) uint64 {
 
 func changeBoth(t *testing.T, rng *rand.Rand, term uint64, memory *raft.MemoryStorage, log *raftlog.Log) {
 	g, index, data := log.Group(1), indexNear(rng, memory), fmt.Append(nil, term)
-	hs := []*raftpb.HardState{nil, {}, {Term: term, Vote: 1}, {Term: term, CatchUp: term, TwoHistories: true}}[rng.IntN(4)]
+	hs := []*raftpb.HardState{nil, {}, {Term: term, Vote: 1}, {Term: term, CatchUp: term, TwoHistories: term%3 != 0, DataLoss: term%3 != 1}}[rng.IntN(4)]
 	var b raftlog.Batch
 	var want, got error
 	switch rng.IntN(10) {

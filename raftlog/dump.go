@@ -209,6 +209,9 @@ func (d *dump) record(r *record, at position) {
 		if hs.TwoHistories {
 			text += ", marked for two histories"
 		}
+		if hs.DataLoss {
+			text += ", marked for data loss"
+		}
 	case kindInstall, kindSnapshot:
 		m := r.snapshot.Metadata
 		text = fmt.Sprintf("at %d of term %d, %s, %d bytes of data", m.Index, m.Term, describe(m.ConfState), len(r.snapshot.Data))

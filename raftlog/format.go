@@ -53,7 +53,7 @@ package raftlog
 //	1  entries        term and index of the first entry, count, entries, checksum of the record
 //	2  copy           like entries
 //	3  hard state     term, vote, commit, incarnation, catch-up; zeros at the end are left out;
-//	                  bit 63 of catch-up is the mark of two histories
+//	                  bit 63 of catch-up is the mark of two histories, and bit 63 of commit that of data loss
 //	4  install        a raftpb.Snapshot, which replaces the log of the group
 //	5  snapshot       a raftpb.Snapshot of the group itself
 //	6  compact        term and index of the last entry that is dropped

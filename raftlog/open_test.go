@@ -47,7 +47,8 @@ func TestFormerVersions(t *testing.T) {
 }
 
 // testdata/marked is a log whose group 1 has the mark of two histories. That of group 2 was cleared.
-func TestStoredMarkOfTwoHistories(t *testing.T) {
+// Group 3 has the mark of data loss.
+func TestStoredMarks(t *testing.T) {
 	stored := t.TempDir()
 	require.NoError(t, os.CopyFS(stored, os.DirFS(filepath.Join("testdata", "marked"))))
 	log, err := raftlog.Open(stored, onDisk())
@@ -56,6 +57,7 @@ func TestStoredMarkOfTwoHistories(t *testing.T) {
 	for group, want := range map[uint64]string{
 		1: "term:3 vote:2 commit:1 catch-up:9 two-histories",
 		2: "term:3 vote:2 commit:1",
+		3: "term:3 vote:2 commit:1 data-loss",
 	} {
 		hs, _, err := log.Group(group).InitialState()
 		require.NoError(t, err)

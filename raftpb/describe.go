@@ -78,6 +78,9 @@ func DescribeHardState(hs *HardState) string {
 	if hs.GetTwoHistories() {
 		text += " two-histories"
 	}
+	if hs.GetDataLoss() {
+		text += " data-loss"
+	}
 	return text
 }
 

@@ -103,6 +103,7 @@ func TestDescribeStates(t *testing.T) {
 	assert.Equal(t, "term:3 vote:1 commit:9 incarnation:2 catch-up:20",
 		DescribeHardState(&HardState{Term: 3, Vote: 1, Commit: 9, Incarnation: 2, CatchUp: 20}))
 	assert.Equal(t, "term:3 vote:0 commit:0 two-histories", DescribeHardState(&HardState{Term: 3, TwoHistories: true}))
+	assert.Equal(t, "term:3 vote:0 commit:0 data-loss", DescribeHardState(&HardState{Term: 3, DataLoss: true}))
 
 	assert.Equal(t, "voters:[]", DescribeConfState(nil))
 	assert.Equal(t, "voters:[1 2 4] outgoing:[1 2 3] learners:[5] next:[3] auto-leave", DescribeConfState(&ConfState{

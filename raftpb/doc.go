@@ -1,8 +1,8 @@
 // Package raftpb holds the messages that members exchange and the records they make durable. Their
 // encoding and meaning are the same as in etcd's raft. So members of both libraries can form one
 // cluster, and each library can decode the other's records. That does not extend to files: raftlog
-// cannot read those of etcd's wal. And etcd's types can drop HardState.Incarnation, CatchUp and
-// TwoHistories, which a member of this library must store.
+// cannot read those of etcd's wal. And etcd's types can drop HardState.Incarnation, CatchUp,
+// TwoHistories and DataLoss, which a member of this library must store.
 //
 // A mixed cluster must not use lease reads, and must send messages as protobuf, not JSON. See
 // https://github.com/raft/raft/blob/main/docs/move/differences-from-etcd.md.

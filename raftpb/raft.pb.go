@@ -679,7 +679,10 @@ type HardState struct {
 	CatchUp uint64 `protobuf:"varint,101,opt,name=catch_up,json=catchUp,proto3" json:"catch_up,omitempty"`
 	// Set if the member has stopped with raft.ErrTwoHistories. It does not start again until
 	// raft.ClearTwoHistories or a forced recovery has stored a HardState without this mark.
-	TwoHistories  bool `protobuf:"varint,102,opt,name=two_histories,json=twoHistories,proto3" json:"two_histories,omitempty"`
+	TwoHistories bool `protobuf:"varint,102,opt,name=two_histories,json=twoHistories,proto3" json:"two_histories,omitempty"`
+	// Set if a leader has shown that the member lacks entries that it had acknowledged. It does not start
+	// again, unless a forced recovery has stored a HardState without this mark.
+	DataLoss      bool `protobuf:"varint,103,opt,name=data_loss,json=dataLoss,proto3" json:"data_loss,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -752,6 +755,13 @@ func (x *HardState) GetCatchUp() uint64 {
 func (x *HardState) GetTwoHistories() bool {
 	if x != nil {
 		return x.TwoHistories
+	}
+	return false
+}
+
+func (x *HardState) GetDataLoss() bool {
+	if x != nil {
+		return x.DataLoss
 	}
 	return false
 }
@@ -1054,14 +1064,15 @@ const file_raft_raft_raftpb_raft_proto_rawDesc = "" +
 	"rejectHint\x12\x18\n" +
 	"\acontext\x18\f \x01(\fR\acontext\x12\x12\n" +
 	"\x04vote\x18\r \x01(\x04R\x04vote\x12\x14\n" +
-	"\x05epoch\x18d \x01(\x04R\x05epochJ\x04\b\x0e\x10\x0f\"\xad\x01\n" +
+	"\x05epoch\x18d \x01(\x04R\x05epochJ\x04\b\x0e\x10\x0f\"\xca\x01\n" +
 	"\tHardState\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x12\n" +
 	"\x04vote\x18\x02 \x01(\x04R\x04vote\x12\x16\n" +
 	"\x06commit\x18\x03 \x01(\x04R\x06commit\x12 \n" +
 	"\vincarnation\x18d \x01(\x04R\vincarnation\x12\x19\n" +
 	"\bcatch_up\x18e \x01(\x04R\acatchUp\x12#\n" +
-	"\rtwo_histories\x18f \x01(\bR\ftwoHistories\"\xbc\x01\n" +
+	"\rtwo_histories\x18f \x01(\bR\ftwoHistories\x12\x1b\n" +
+	"\tdata_loss\x18g \x01(\bR\bdataLoss\"\xbc\x01\n" +
 	"\tConfState\x12\x1a\n" +
 	"\x06voters\x18\x01 \x03(\x04B\x02\x10\x00R\x06voters\x12\x1e\n" +
 	"\blearners\x18\x02 \x03(\x04B\x02\x10\x00R\blearners\x12+\n" +

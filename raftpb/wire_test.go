@@ -52,6 +52,7 @@ func TestWireBytes(t *testing.T) {
 		{"HardState", &HardState{Term: 3, Vote: 2, Commit: 130, Incarnation: 1},
 			"08 03  10 02  18 8201  a006 01"},
 		{"HardState with the mark", &HardState{Term: 3, TwoHistories: true}, "08 03  b006 01"},
+		{"HardState with the mark of a loss", &HardState{Term: 3, DataLoss: true}, "08 03  b806 01"},
 		{"ConfState", &ConfState{
 			Voters: []uint64{1, 2}, Learners: []uint64{3, 4}, VotersOutgoing: []uint64{5, 6},
 			LearnersNext: []uint64{7, 200}, AutoLeave: true,

@@ -18,7 +18,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftpb"
 )
@@ -86,6 +85,24 @@ func TestMemberWithOldBackupStaysDownUntilReplaced(t *testing.T) {
 	})
 }
 
+// A forced cluster is the way out if no member is left without the mark.
+func TestMembersThatHaveAllLostDataBecomeNewCluster(t *testing.T) {
+	withCluster(t, variant{}, func(c *cluster) {
+		c.requireState(1, "first", 1, 2, 3)
+		term := c.members[1].node.Status().Term + 1
+		for id, m := range c.members {
+			proof := &raftpb.Message{Type: raftpb.MsgHeartbeat, From: id%3 + 1, To: id, Term: term, Commit: 1 << 40}
+			require.NoError(c, m.node.Step(c.Context(), proof))
+		}
+		for id := range c.members {
+			require.ErrorIs(c, c.failure(id), raft.ErrDataLoss)
+			require.ErrorIs(c, c.restart(id), raft.ErrDataLoss)
+		}
+		c.forceFrom(c.disks[1])
+		c.growAndRequire("first")
+	})
+}
+
 // Members 1 and 2 start on old copies. Later, their snapshot could overwrite member 3 without an error.
 func TestTwoHistoriesStopMemberUntilOperatorChooses(t *testing.T) {
 	for _, choice := range []string{"true data", "this member", "the leader"} {
@@ -147,13 +164,12 @@ func TestHistoryFileOfEarlierVersionStopsMember(t *testing.T) {
 	})
 }
 
-func TestOtherFailuresAllowRestart(t *testing.T) {
-	dir := directory{fs: memfs.New(), path: "data"}
-	require.NoError(t, dir.initialize(identity{ID: 1}))
-	for _, cause := range []error{&raftlog.DamageError{}, syscall.EIO} {
-		require.NoError(t, dir.recordDataLoss(cause))
-		require.NoError(t, dir.checkUsable())
-	}
+func TestDataLossFileOfEarlierVersionStopsMember(t *testing.T) {
+	withCluster(t, variant{}, func(c *cluster) {
+		c.stop(3)
+		require.NoError(c, c.members[3].dir.write(dataLossFile, func(io.Writer) error { return nil }))
+		require.ErrorIs(c, c.restart(3), raft.ErrDataLoss)
+	})
 }
 
 // A failed Commit leaves the state behind the snapshot that the log has stored.

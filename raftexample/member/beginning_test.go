@@ -8,12 +8,15 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft"
+	"github.com/raft/raft/raftexample/api"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/member"
 )
@@ -37,6 +40,37 @@ func TestIdentityLostDirectoryIsRefused(t *testing.T) {
 	}
 	c.start(c.config(leader))
 	require.Equal(t, "by two", c.get(behind, "acknowledged"))
+}
+
+// An older copy has the identity that the others know, so only the leader's heartbeat shows the loss. Member 2 is a
+// learner, so that the leader cannot change.
+func TestOlderCopyStaysDownOnceItIsNoticed(t *testing.T) {
+	c := newCluster(t, 1, member.Config{})
+	listener := c.reserve(2)
+	c.must(204, c.leader(), "POST", "/members/2?learner=true", c.url(2))
+	c.join(2, listener)
+	c.put(2, "a", "1")
+	c.shutdown(2)
+	cfg, older := c.config(2), t.TempDir()
+	require.NoError(t, os.CopyFS(older, os.DirFS(cfg.Dir)))
+
+	c.start(cfg)
+	c.put(2, "a", "2")
+	c.eventually(func() bool {
+		s := c.members[1].Status()
+		return slices.ContainsFunc(s.Peers, func(p api.PeerProgress) bool { return p.ID == 2 && p.Match == s.Commit })
+	}, "member 2 has acknowledged the write")
+	c.shutdown(2)
+
+	cfg.Dir, cfg.Watch = older, nil
+	m, err := member.Start(t.Context(), cfg)
+	if err == nil {
+		err = c.stopped(m)
+	}
+	require.ErrorIs(t, err, raft.ErrDataLoss)
+	c.shutdown(1)
+	_, err = member.Start(t.Context(), cfg)
+	require.ErrorIs(t, err, raft.ErrDataLoss)
 }
 
 func TestStartWaitsForMajority(t *testing.T) {

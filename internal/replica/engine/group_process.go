@@ -34,8 +34,8 @@ func (g *Group) process() error {
 		if err != nil {
 			return err
 		}
-		if rd.HardState.GetTwoHistories() {
-			return g.twoHistoriesError()
+		if rd.HardState.GetDataLoss() || rd.HardState.GetTwoHistories() {
+			return g.markedError()
 		}
 		if rd.SoftState != nil {
 			g.leadChanged(rd.SoftState)

@@ -35,9 +35,9 @@ func mustBeStored(g *Group, err error) bool {
 	return errors.Is(err, raft.ErrDataLoss) && g.log.Err() == nil
 }
 
-// twoHistoriesError ends package raft without storing its mark, and returns its error. The host stores every loss in
+// markedError ends package raft without storing its mark, and returns its error. The host stores every loss in
 // one place, which Recover clears, and which also keeps the last release from starting.
-func (g *Group) twoHistoriesError() error {
+func (g *Group) markedError() error {
 	g.rn.Advance()
 	_, err := g.rn.Ready()
 	return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/raftlog"
+	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -149,6 +150,38 @@ func TestRecipeTwoHistories(t *testing.T) {
 				d.requireDurable("aX", 1, 2, 4)
 			}
 		})
+	}
+}
+
+// Member 3 starts on the wrong data. The mark stays with that data, and not with its id.
+func TestRecipeDataLoss(t *testing.T) {
+	for _, wrong := range []string{"an older copy", "an unmounted volume"} {
+		for _, remedy := range []string{"true data", "a new id"} {
+			t.Run(wrong+"/"+remedy, func(t *testing.T) {
+				d, _, _, three := deploy(t, raft.Config{})
+				wrongData := memfs.New()
+				if wrong == "an older copy" {
+					wrongData = three.fs.Clone()
+				}
+				d.write("b")
+				trueData := three.fs
+				three.fs = wrongData
+				three.restart()
+				d.tick(3)
+				require.ErrorIs(t, three.err, raft.ErrDataLoss)
+				three.reboot()
+				_, err := raft.NewRawNode(&raft.Config{ID: 3, Storage: three.group})
+				require.ErrorIs(t, err, raft.ErrDataLoss)
+				if remedy == "true data" {
+					three.fs = trueData
+					three.restart()
+					d.requireDurable("ab", 1, 2, 3)
+				} else {
+					d.add(4, three)
+					d.requireDurable("ab", 1, 2, 4)
+				}
+			})
+		}
 	}
 }
 
