@@ -36,7 +36,8 @@ func (m *Member[M, C, R]) Backup(ctx context.Context, w io.Writer) error {
 // The errors are like those of [Member.Do]. Cancelling ctx does not interrupt a blocked call of r.Read.
 //
 // If this member crashes during the restore, the cluster resumes commands after about 2 seconds. If its disk hangs,
-// the others resume after about 4 seconds, and Restore begins again. If the transfer stalls for 30 seconds, Restore
+// or its link to the leader drops large packets, they resume after 2 to 5 seconds. Restore begins again once that disk
+// and link work, and then keeps commands waiting through further stalls. If the transfer stalls for 30 seconds, Restore
 // fails without effect.
 func (m *Member[M, C, R]) Restore(ctx context.Context, r io.Reader, scratch M) error {
 	switch own, other := reflect.ValueOf(m.typed.Machine), reflect.ValueOf(scratch); {

@@ -28,6 +28,8 @@ type links struct {
 	breakEvery int64
 	// dropsLarge: a write of more than 1 KiB breaks its connection.
 	dropsLarge bool
+	// holdsLarge delays each write of more than 1 KiB by the member `only`, like a proxy that hides the progress of a slow link.
+	holdsLarge time.Duration
 
 	address string // of the member `only`
 	on      atomic.Bool
@@ -37,6 +39,7 @@ type links struct {
 type shapedConn struct {
 	net.Conn
 	*links
+	from uint64
 }
 
 func (c shapedConn) Write(b []byte) (int, error) {
@@ -45,6 +48,9 @@ func (c shapedConn) Write(b []byte) (int, error) {
 	}
 	if c.rate > 0 {
 		time.Sleep(time.Duration(len(b)) * time.Second / time.Duration(c.rate))
+	}
+	if len(b) > 1<<10 && c.from == c.only {
+		time.Sleep(c.holdsLarge)
 	}
 	sent := c.sent.Add(int64(len(b)))
 	if c.breakEvery > 0 && sent%c.breakEvery < int64(len(b)) || c.dropsLarge && len(b) > 1<<10 {
@@ -66,7 +72,7 @@ func (l *links) begin(t *testing.T) *cluster {
 			if l.delay > 0 {
 				conn = newDistantConn(conn, &l.on, l.delay)
 			}
-			return shapedConn{conn, l}, nil
+			return shapedConn{conn, l, from}, nil
 		}
 	})
 	if l.only != 0 {
@@ -100,6 +106,7 @@ func TestRestoreEndsOnAnyLink(t *testing.T) {
 		"long round trips":            {&links{delay: 200 * time.Millisecond}, 4 << 10, 15 * time.Second, 3.1},
 		"slow for the caller":         {&links{rate: 30e3, only: 2}, 1 << 10, 90 * time.Second, 2.2},
 		"slow for the other follower": {&links{rate: 200e3, only: 3}, 3 << 10, time.Second, 1.1},
+		"a proxy hides the progress":  {&links{holdsLarge: 3 * time.Second, only: 2}, 128, 2 * time.Minute, 3.5},
 		"connections break":           {&links{rate: 400e3, breakEvery: 1500 << 10}, 3 << 10, 40 * time.Second, 5},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
@@ -111,35 +118,50 @@ func TestRestoreEndsOnAnyLink(t *testing.T) {
 	}
 }
 
-func TestRestoreThatCannotEndReleasesTheCommands(t *testing.T) {
+func TestCancelledRestoreReleasesTheCommands(t *testing.T) {
 	tier.LongWithRace(t)
-	t.Parallel()
-	for name, tt := range map[string]struct {
-		links   *links
-		givesUp bool
-		within  time.Duration
-	}{
-		"the caller gives up on a slow link": {&links{rate: 30e3}, true, 5 * time.Second},
-		"no piece gets through":              {&links{dropsLarge: true, only: 2}, false, 30 * time.Second},
-	} {
+	runInBubble(t, "on a slow link", func(t *testing.T) {
+		c := (&links{rate: 30e3}).begin(t)
+		result := c.beginRestore(within(t, 10*time.Second))
+		assert.ErrorIs(t, <-result, replica.ErrNoEffect)
+		sum, err := c.Member(3).Do(within(t, 5*time.Second), Add{"visits", 1})
+		require.NoError(t, err)
+		assert.Equal(t, 2, sum)
+	})
+}
+
+// Small packets pass, so each attempt could begin with an empty piece, and hold the commands again.
+func TestStalledRestoreHoldsCommandsOnlyOnce(t *testing.T) {
+	tier.LongWithRace(t)
+	for name, repaired := range map[string]bool{"the fault lasts": false, "the fault ends": true} {
 		runInBubble(t, name, func(t *testing.T) {
-			c := tt.links.begin(t)
-			ctx, cancel := context.WithCancel(t.Context())
-			defer cancel()
-			result := make(chan error, 1)
-			go func() { result <- c.Member(2).RestoreRaw(ctx, bytes.NewReader(stateOfSize(7, 2)), Counters{}) }()
-			time.Sleep(10 * time.Second)
-			if tt.givesUp {
-				cancel()
+			l := &links{dropsLarge: true, only: 2}
+			c := l.begin(t)
+			result := c.beginRestore(t.Context())
+			time.Sleep(100 * time.Millisecond)
+			for timeout, end := 3*time.Second, time.Now().Add(25*time.Second); time.Now().Before(end); timeout = 100 * time.Millisecond {
+				_, err := c.Member(3).Do(within(t, timeout), Add{"visits", 1})
+				require.NoError(t, err)
+				time.Sleep(time.Second)
 			}
-			sum, err := c.Member(3).Do(within(t, tt.within), Add{"visits", 1})
-			require.NoError(t, err)
-			assert.Equal(t, 2, sum)
-			err = <-result
-			assert.ErrorIs(t, err, replica.ErrNoEffect)
-			if !tt.givesUp {
-				assert.ErrorContains(t, err, "has made no progress", "another attempt would hold the commands again")
+			require.Empty(t, result)
+			l.on.Store(!repaired)
+			time.Sleep(10 * time.Second)
+			require.Len(t, result, 1)
+			if err := <-result; repaired {
+				require.NoError(t, err)
+				assert.Equal(t, 7, c.visits(3))
+			} else {
+				assert.ErrorIs(t, err, replica.ErrNoEffect)
+				assert.ErrorContains(t, err, "has made no progress")
 			}
 		})
 	}
+}
+
+// beginRestore lets member 2 restore 2 MiB in the background.
+func (c *cluster) beginRestore(ctx context.Context) <-chan error {
+	result := make(chan error, 1)
+	go func() { result <- c.Member(2).RestoreRaw(ctx, bytes.NewReader(stateOfSize(7, 2)), Counters{}) }()
+	return result
 }

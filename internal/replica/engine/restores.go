@@ -14,16 +14,13 @@ import (
 )
 
 // Package restore decides how a state passes through the log. This file drives its Assembler, and
-// restores_sending.go its Sender and its Hold.
+// restores_sending.go its Sender, its Yield and its Hold.
 
 // restores is what a member knows of states that pass through the log.
 type restores struct {
-	last uint64       // see Leadership.Restored
-	work *restoreWork // nil for most groups
-	// gaveWay is the attempt that this member has stopped keeping alive because of its own disk, or 0. The leader then
-	// cancels it, and the commands of the others go on. A disk that is only slow would fail each attempt in this
-	// way, so the further ones do not give way.
-	gaveWay uint64
+	last  uint64       // see Leadership.Restored
+	work  *restoreWork // nil for most groups
+	yield restore.Yield
 }
 
 func (r *restores) busy() bool { return r.work != nil }
@@ -71,9 +68,11 @@ func (w *restoreWork) busy(v restore.View) bool {
 
 func (n *node) restoreView() restore.View {
 	s := n.rn.BasicStatus()
+	leader := n.engine.neighbour[s.Lead]
 	return restore.View{
 		Now: n.engine.now, Term: s.Term, Leader: s.Lead, Leads: s.RaftState == raft.StateLeader,
 		Last: s.LastIndex, Commit: s.Commit, Handed: n.applying.index,
+		Sends: leader != nil && leader.Receives, Receives: leader != nil && n.engine.now < leader.sendsUntil,
 	}
 }
 
@@ -131,11 +130,13 @@ func (g *Group) followRestore(e *raftpb.Entry, t *Task) *Call {
 	g.wakeAll() // a follower may rest before it gets its last entries, and only a tick repeats a failed assembly
 	w := g.restores.work
 	if w.assembler.BrokenBy(e) {
-		why := ErrInterrupted
-		if wire.IsPiece(e) && w.sender.GaveUp(w.assembler.ID(), g.engine.now) { // the leader has cancelled it for that
-			why = errNoProgress
-		}
-		w.endPieces(w.assembler.ID(), func(wire.Piece) error { return base.NoEffect(why) })
+		gaveUp := wire.IsPiece(e) && w.sender.GaveUp(w.assembler.ID(), g.engine.now) // the leader has cancelled it for that
+		w.endPieces(w.assembler.ID(), func(wire.Piece) error {
+			if gaveUp {
+				return base.NoEffect(errNoProgress)
+			}
+			return base.NoEffect(g.restores.interrupt(&g.node))
+		})
 		w.assembler.End()
 		w.broken = true
 		g.restores.adjustReserve(&g.node)
@@ -149,6 +150,7 @@ func (g *Group) followRestore(e *raftpb.Entry, t *Task) *Call {
 	if !counts {
 		return nil
 	}
+	g.restores.yield.Advanced()
 	if p.Number == 0 {
 		g.compact() // see Group.isShortOfRoom
 	}
@@ -156,7 +158,7 @@ func (g *Group) followRestore(e *raftpb.Entry, t *Task) *Call {
 	if p.Last {
 		t.Restore = w.assembler.File()
 		w.assembler.End()
-		g.restores.last, g.restores.gaveWay = p.ID, 0
+		g.restores.last, g.restores.yield = p.ID, restore.Yield{}
 		g.calls.refuseSome(base.ErrDeposed, isBound)
 		g.viewChanged()
 		g.keepRestored(t.Restore)
@@ -193,7 +195,7 @@ func (r *restores) drop(n *node) {
 		if p.Last {
 			return base.UnknownOutcome(errSnapshot)
 		}
-		return base.NoEffect(ErrInterrupted)
+		return base.NoEffect(r.interrupt(n))
 	})
 	w.assembler.End()
 	r.adjustReserve(n)
@@ -207,6 +209,9 @@ func (r *restores) tick(n *node, anyFull bool, lags func() bool) {
 	}
 	for _, c := range r.work.sender.Remove(func(c *Call, _ wire.Piece) bool { return c.state.Load() == callAbandoned }) {
 		c.Finish(ErrAbandoned)
+	}
+	for _, c := range w.sender.Remove(func(_ *Call, p wire.Piece) bool { return p.Number == 0 && r.yield.Fails(n.engine.now) }) {
+		c.Finish(base.NoEffect(errNoProgress))
 	}
 	r.stepSender(n, anyFull, lags)
 	r.tickHold(n, anyFull)

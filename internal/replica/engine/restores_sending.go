@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/base"
@@ -14,6 +15,9 @@ import (
 
 // ErrInterrupted says that a restore must begin again, with another id.
 var ErrInterrupted = errors.New("the restore was interrupted")
+
+// ErrStalled is an ErrInterrupted after which the first piece must hold data: see restore.Yield.
+var ErrStalled = fmt.Errorf("%w after it had stalled", ErrInterrupted)
 
 // errNoProgress ends a restore for good. Another attempt would hold the commands of all members again.
 var errNoProgress = errors.New("the restore has made no progress for too long, and was aborted. Check the " +
@@ -35,7 +39,7 @@ func (g *Group) addPiece(c *Call) {
 	case g.anyFull():
 		c.Fail(g.fullDisks())
 	case p.Number > 0 && w.assembler.ID() != p.ID:
-		c.Fail(ErrInterrupted)
+		c.Fail(g.restores.interrupt(&g.node))
 	case !c.state.CompareAndSwap(callWaiting, callProposed):
 		c.Finish(ErrAbandoned)
 	default:
@@ -60,6 +64,14 @@ func (r *restores) sendPiece(n *node, data []byte, anyFull bool) {
 		m := &raftpb.Message{Type: raftpb.MsgProp, From: self, To: lead, Entries: []*raftpb.Entry{{Data: data}}}
 		_ = n.sendMessage(wire.FramePieces, m) // like a lost frame
 	}
+}
+
+// interrupt notes that an attempt of this member must begin again, and returns the cause for its call.
+func (r *restores) interrupt(n *node) error {
+	if testsLink := r.yield.Interrupted(n.engine.now); testsLink {
+		return ErrStalled
+	}
+	return ErrInterrupted
 }
 
 // endPieces finishes the calls for a restore.
@@ -94,12 +106,15 @@ func (r *restores) stepSender(n *node, anyFull bool, lags func() bool) {
 			n.sendNumbers(v.Leader, wire.FrameFence, wire.Numbers{v.Term, a.Fence})
 		case a.Kind == restore.KeepAlive && v.Leads:
 			r.keepHolding(n, a.ID)
-		case a.Kind == restore.KeepAlive && (r.gaveWay == 0 || r.gaveWay == a.ID) && lags():
-			r.gaveWay = a.ID
 		case a.Kind == restore.KeepAlive:
+			if a.Stuck || lags() {
+				if yields := r.yield.Stalled(a.ID); yields {
+					continue
+				}
+			}
 			n.sendNumbers(v.Leader, wire.FrameRestoring, wire.Numbers{a.ID})
 		case a.Kind == restore.GiveUp:
-			a.Call.Finish(base.NoEffect(ErrInterrupted))
+			a.Call.Finish(base.NoEffect(r.interrupt(n)))
 		}
 	}
 }
@@ -117,7 +132,7 @@ func (g *Group) lagsForItsDisk() bool {
 }
 
 // RestoreFailed is called when a caller makes no further attempt.
-func (g *Group) RestoreFailed() { g.restores.gaveWay = 0 }
+func (g *Group) RestoreFailed() { g.restores.yield = restore.Yield{} }
 
 // pieceFenced handles a FrameFenced.
 func (r *restores) pieceFenced(n *node, term, fence, last uint64) {
@@ -144,7 +159,11 @@ func (r *restores) holdsForwarded(n *node) bool {
 // first piece: the leader would refuse later commands, but the next piece would wait behind them on the link.
 func (r *restores) holdsProposals(n *node) bool {
 	w := r.work
-	return w != nil && w.busy(n.restoreView())
+	if w == nil {
+		return false
+	}
+	v := n.restoreView()
+	return w.sender.Holds(v) || w.hold.Busy(v) || w.assembler.Busy()
 }
 
 // receivedPieces handles a FramePieces.

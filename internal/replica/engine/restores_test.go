@@ -18,7 +18,7 @@ func TestSnapshotEndsTheCallsOfARestore(t *testing.T) {
 	for last, want := range map[bool]error{false: base.ErrNoEffect, true: base.ErrUnknownOutcome} {
 		p := wire.Piece{ID: 7, Number: 2, Last: last}
 		c := NewPiece(p)
-		g := &Group{restores: restores{work: &restoreWork{}}}
+		g := &Group{node: node{engine: &Engine{}}, restores: restores{work: &restoreWork{}}}
 		g.restores.work.assembler.Add(wire.Piece{ID: 7}, base.SnapshotInfo{})
 		g.restores.work.sender.Add(c, p, restore.View{})
 		g.restores.drop(&g.node)

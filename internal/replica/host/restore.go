@@ -146,7 +146,7 @@ func (m *Member) sendPiece(ctx context.Context, p wire.Piece, sizer *restore.Siz
 	if err := m.Do(ctx, c); err != nil {
 		return err
 	}
-	sizer.Took(p.Number, time.Since(began))
+	sizer.Took(len(p.Data), time.Since(began))
 	return c.Err
 }
 

@@ -9,12 +9,15 @@ import (
 )
 
 // Restoration decides the calls that pass a state through the log. An attempt is a read, and then the pieces. The
-// first and the last piece hold no data. After an interruption, a new attempt begins.
+// first and the last piece hold no data. After an interruption, a new attempt begins. If the former one has stalled,
+// the first piece does hold data: see restore.Yield.
 type Restoration struct {
 	worker *Worker
 	group  *engine.Group
 	source StateSource
 	piece  wire.Piece // its ID is 0 during the read
+	// stalled: the former attempt has ended with engine.ErrStalled.
+	stalled bool
 }
 
 // StateSource cuts a state into pieces.
@@ -37,10 +40,9 @@ func (r *Restoration) Piece() (_ wire.Piece, ok bool) { return r.piece, r.piece.
 func (r *Restoration) Advance(err error) (over bool, outcome error) {
 	switch {
 	case r.piece.ID == 0 && err != nil:
-		return true, base.NoEffect(err)
+		return r.fail(base.NoEffect(err))
 	case r.piece.ID == 0:
-		r.piece.ID = r.source.Rewind()
-		return false, nil
+		return r.begin()
 	case r.piece.Last && err == nil:
 		return true, nil
 	case r.piece.Last:
@@ -56,17 +58,34 @@ func (r *Restoration) Advance(err error) (over bool, outcome error) {
 	return false, nil
 }
 
+func (r *Restoration) begin() (over bool, outcome error) {
+	r.piece.ID = r.source.Rewind()
+	if !r.stalled {
+		return false, nil
+	}
+	data, err := r.source.Next()
+	if err != nil {
+		return r.cancel(base.NoEffect(err))
+	}
+	r.piece.Data = data
+	return false, nil
+}
+
 // cancel ends a failed attempt.
 func (r *Restoration) cancel(err error) (over bool, outcome error) {
 	id := r.piece.ID
 	r.worker.Event(func(e *engine.Engine) { e.CancelRestore(r.group, id) })
 	if !errors.Is(err, engine.ErrInterrupted) {
-		r.worker.Event(func(*engine.Engine) { r.group.RestoreFailed() })
-		return true, err
+		return r.fail(err)
 	}
 	if r.piece.Number > 0 { // otherwise it may only wait for another restore
 		r.group.Logger().Warn("a restore was interrupted, for example by a leader change; restarting it from the beginning")
 	}
-	r.piece = wire.Piece{}
+	r.piece, r.stalled = wire.Piece{}, errors.Is(err, engine.ErrStalled)
 	return false, nil
+}
+
+func (r *Restoration) fail(err error) (over bool, outcome error) {
+	r.worker.Event(func(*engine.Engine) { r.group.RestoreFailed() })
+	return true, err
 }

@@ -1,7 +1,8 @@
 // Package restore decides how a state passes through the log, and replaces the state of all members. It is as pure
-// as package engine, which drives its three machines:
+// as package engine, which drives its four machines:
 //   - The Sender, on the member of the caller, sends the leader one piece at a time.
 //   - The Hold, on the leader, appends the pieces, and holds commands back meanwhile.
+//   - The Yield, beside the Sender, lets commands go on if the pieces stall.
 //   - The Assembler, on each member, follows the committed pieces, and has them copied to a snapshot file.
 //
 // Only the Assembler decides whether a restore takes effect:

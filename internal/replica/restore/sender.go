@@ -6,8 +6,8 @@ import (
 	"github.com/raft/raft/internal/replica/wire"
 )
 
-// A member stops keeping a restore alive if nothing has advanced for patientTicks. So a member whose disk or machine
-// hangs, or whose large frames are dropped, does not hold the commands of all others back for ever.
+// A member stops keeping a restore alive if nothing has advanced for patientTicks. So even an attempt that does not
+// yield cannot hold the commands of all others back for ever.
 const patientTicks = 60 * roundTicks
 
 // Sender sends the leader the pieces for which callers wait. C is the call of a piece. The zero value sends nothing.
@@ -30,6 +30,7 @@ type sent[C any] struct {
 	copies, term uint64
 	// leaderLast is the leader's answer to a fence after the latest copy, or 0.
 	leaderLast uint64
+	lateAt     uint64 // the tick from which the piece has missed its second check
 	checkAt    uint64 // the tick of the next fence and sign of life
 	// advancedAt is the last tick at which the log had grown. Then it was handed out up to the index handed.
 	advancedAt, handed uint64
@@ -41,6 +42,8 @@ type Action[C any] struct {
 	Call C
 	// ID is that of the restore, and Fence that of the request of an Ask.
 	ID, Fence uint64
+	// Stuck: the piece is late, and no byte of it is moving.
+	Stuck bool
 }
 
 // ActionKind says what to do.
@@ -59,6 +62,12 @@ const (
 
 // Busy reports whether a caller waits for a piece.
 func (s *Sender[C]) Busy() bool { return len(s.waiting) > 0 }
+
+// Holds reports whether the commands of this member must wait behind its pieces. They need not for a first piece that
+// is stuck: if they get lost too, package health finds them another leader.
+func (s *Sender[C]) Holds(v View) bool {
+	return slices.ContainsFunc(s.waiting, func(w *sent[C]) bool { return w.piece.Number > 0 || !w.isStuck(v) })
+}
 
 // Calls returns the calls that wait.
 func (s *Sender[C]) Calls() (calls []C) {
@@ -91,6 +100,17 @@ func (w *sent[C]) due(v View) uint64 {
 
 func (w *sent[C]) isLost(v View) bool { return w.leaderLast > 0 && v.Handed >= w.leaderLast }
 
+// isStuck reports whether the piece is late on its way to the leader, or back from it, and that link carries nothing.
+func (w *sent[C]) isStuck(v View) bool {
+	switch {
+	case v.Leads || v.Now < w.lateAt:
+		return false
+	case w.leaderLast == 0:
+		return !v.Sends
+	}
+	return v.Last < w.leaderLast && !v.Receives
+}
+
 // isOver reports whether a first piece cannot begin a restore any more. After the first piece, the Assembler decides.
 func (w *sent[C]) isOver(v View) bool {
 	return w.piece.Number == 0 && w.copies > 0 && (w.isLost(v) || v.Term != w.term)
@@ -102,7 +122,7 @@ func (w *sent[C]) fence() uint64 { return w.piece.ID + w.piece.Number<<16 + w.co
 
 // Add takes a piece. The next Step sends it, if a leader is known.
 func (s *Sender[C]) Add(call C, p wire.Piece, v View) {
-	s.waiting = append(s.waiting, &sent[C]{call: call, piece: p, advancedAt: v.Now, handed: v.Handed})
+	s.waiting = append(s.waiting, &sent[C]{call: call, piece: p, lateAt: v.Now + 2*roundTicks, advancedAt: v.Now, handed: v.Handed})
 }
 
 // Step returns what to do now.
@@ -113,7 +133,7 @@ func (s *Sender[C]) Step(v View) (actions []Action[C]) {
 		}
 		kinds := w.step(v)
 		for _, kind := range kinds {
-			actions = append(actions, Action[C]{Kind: kind, Call: w.call, ID: w.piece.ID, Fence: w.fence()})
+			actions = append(actions, Action[C]{Kind: kind, Call: w.call, ID: w.piece.ID, Fence: w.fence(), Stuck: w.isStuck(v)})
 		}
 		return slices.Contains(kinds, GiveUp)
 	})

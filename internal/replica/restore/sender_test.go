@@ -86,3 +86,30 @@ func TestSender(t *testing.T) {
 		})
 	}
 }
+
+func TestSenderTellsAStuckPieceFromASlowOne(t *testing.T) {
+	for name, tt := range map[string]struct {
+		then  func(*sending)
+		stuck bool
+	}{
+		"nothing moves":                     {func(*sending) {}, true},
+		"it is arriving at the leader":      {func(s *sending) { s.view.Sends = true }, false},
+		"only the other direction works":    {func(s *sending) { s.view.Receives = true }, true},
+		"this member leads":                 {func(s *sending) { s.view.Leads = true }, false},
+		"it does not come back":             {func(s *sending) { s.answer(6); s.view.Sends = true }, true},
+		"it is coming back":                 {func(s *sending) { s.answer(6); s.view.Receives = true }, false},
+		"it waits for a disk or its commit": {func(s *sending) { s.answer(6); s.view.Last = 6 }, false},
+	} {
+		for number := range uint64(2) {
+			s := &sending{view: View{Term: 1, Leader: 2, Last: 5, Commit: 5, Handed: 5}, did: map[ActionKind]int{}}
+			s.Add("call", wire.Piece{ID: 7, Number: number}, s.view)
+			s.step()
+			s.wait(19)
+			assert.True(t, s.Holds(s.view), "%s: it is not late yet", name)
+			tt.then(s)
+			s.view.Now++
+			assert.Equal(t, tt.stuck, s.Step(s.view)[0].Stuck, name)
+			assert.Equal(t, number > 0 || !tt.stuck, s.Holds(s.view), name)
+		}
+	}
+}

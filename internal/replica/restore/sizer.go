@@ -29,10 +29,10 @@ func NewSizer(tick time.Duration) *Sizer {
 // Size returns the number of bytes for the next piece.
 func (s *Sizer) Size() int { return MaxPiece >> s.halvings }
 
-// Took is called with the time from the sending of a piece until its commit, or its failure. The piece with the
-// number 0 begins an attempt.
-func (s *Sizer) Took(number uint64, d time.Duration) {
-	if number == 0 {
+// Took is called with the time from the sending of a piece until its commit, or its failure. A piece without
+// data begins an attempt.
+func (s *Sizer) Took(bytes int, d time.Duration) {
+	if bytes == 0 {
 		s.halvings = max(s.halvings, firstHalvings)
 		s.fastest = d
 		return

@@ -26,7 +26,7 @@ func TestSizerFitsPiecesToTheLink(t *testing.T) {
 			s.Took(0, tt.roundTrip)
 			for _, rate := range tt.rates {
 				for range 20 {
-					s.Took(1, tt.roundTrip+time.Duration(s.Size())*time.Second/time.Duration(rate))
+					s.Took(s.Size(), tt.roundTrip+time.Duration(s.Size())*time.Second/time.Duration(rate))
 				}
 			}
 			assert.Equal(t, tt.want, s.Size())

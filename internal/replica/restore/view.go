@@ -11,6 +11,8 @@ type View struct {
 	Leads  bool
 	// These are indexes of this member's log. The state machine has got the entries up to Handed.
 	Last, Commit, Handed uint64
+	// Sends: large frames of this host are arriving at the leader. Receives is the same for the other direction.
+	Sends, Receives bool
 }
 
 // Never is the tick at which a machine is due if it waits only for events.

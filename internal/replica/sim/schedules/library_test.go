@@ -398,6 +398,24 @@ var ofLibrary = []saved{
 300 do 1 1 1000000
 600 revert 2 1 0`,
 	},
+	{
+		name:   "commands go on if the pieces of a restore do not reach the leader",
+		undo:   replace("internal/replica/restore/sender.go", `return !v.Sends`, `return false`),
+		breaks: mutants.Progress,
+		schedule: `seed 1026, 5 members, snapshots after 2322 bytes, with lasting faults, in rounds
+2 clients 0 0 0
+2 large 2 65 1000000 aimed restore 0 4 leader none
+2 restore 1 10016 1000000`,
+	},
+	{
+		name:   "a first piece that is stuck does not hold the commands of its member",
+		undo:   replace("internal/replica/restore/sender.go", `w.piece.Number > 0 || !w.isStuck(v)`, `true`),
+		breaks: mutants.Progress,
+		schedule: `seed 2, 3 members, snapshots after 2000 bytes, with lasting faults, in rounds
+0 clients 2 0 0
+0 large-in 0 0 1000000
+0 restore 2 10000 1000000`,
+	},
 }
 
 // trustsNewcomers lets each voter store and confirm the first directory id that a new member shows to it.
