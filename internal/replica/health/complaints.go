@@ -6,7 +6,8 @@ import "slices"
 // cause, and only another leader shows which. So the first leader hands over at once.
 //
 // If the commands have never reached the next leader either, the follower is the likely cause. But both leaders may
-// have a fault, and that of the first may end. So further leaders are still tried, after a wait that doubles each time.
+// have a fault, and that of the first may end. Padding may show that. Otherwise further leaders are still tried, after a
+// wait that doubles each time.
 
 // complaint follows the sign Unanswered of a follower, for as long as its commands reach no leader.
 type complaint struct {

@@ -76,7 +76,8 @@ func (k *Kernel) deliver(frames []wire.Frame) {
 // isFor reports whether a worker gets this frame. Each worker gets the frames for its groups, and
 // all signs of life and reports of links.
 func isFor(f *wire.Frame, worker, workers int) bool {
-	return workerOf(f.Group, workers) == worker || f.Kind == wire.FrameAlive || f.Kind == wire.FrameMissing || f.Kind == wire.FrameTrip
+	return workerOf(f.Group, workers) == worker || f.Kind == wire.FrameAlive || f.Kind == wire.FrameMissing || f.Kind == wire.FrameTrip ||
+		f.Kind == wire.FramePadding || f.Kind == wire.FramePadded
 }
 
 // WarnOfAddresses warns if an address of a member works only among members on one machine.

@@ -93,7 +93,7 @@ func (f *Frame) decodeContent(b []byte, ms *messages) error {
 }
 
 func (k Kind) hasData() bool {
-	return k == FrameIntroduction || k == FrameWelcome || k == FrameStatus || k == FrameReport
+	return k == FrameIntroduction || k == FrameWelcome || k == FrameStatus || k == FrameReport || k == FramePadding
 }
 
 // countFields returns the number of fields in a protobuf message, up to the first malformed one.

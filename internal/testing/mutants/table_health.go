@@ -2,6 +2,9 @@ package mutants
 
 const healthDir = "internal/replica/health/"
 
+// withoutPadding leaves a member with what it knows beside hosts of 0.14. Padding would hide the bugs in that case.
+var withoutPadding = Replacement{healthDir + "observe.go", `a.Pad = v.toPad(own)`, ``}
+
 // tableHealth are mutants that misjudge members which half work.
 var tableHealth = []Mutant{
 	{
@@ -33,6 +36,7 @@ var tableHealth = []Mutant{
 		Expected: rules(Progress),
 		Old:      `c.dueAt = now + forgetTicks<<c.handovers`,
 		New:      `c.dueAt = 1 << 62`,
+		Also:     []Replacement{withoutPadding},
 	},
 	{
 		Number: "360e", Name: "served-follower-keeps-the-blame", File: healthDir + "complaints.go",
@@ -41,6 +45,7 @@ var tableHealth = []Mutant{
 		Expected: rules(Progress),
 		Old:      `len(c.leaders) > 0 && !c.isOf(self)`,
 		New:      `false`,
+		Also:     []Replacement{withoutPadding},
 	},
 	{
 		Number: "360f", Name: "two-leaders-take-turns", File: healthDir + "complaints.go",
@@ -49,6 +54,7 @@ var tableHealth = []Mutant{
 		Expected: rules(Progress),
 		Old:      `place = max(place, 1+slices.Index(r.complaint.leaders, id))`,
 		New:      ``,
+		Also:     []Replacement{withoutPadding},
 	},
 	{
 		Number: "360g", Name: "second-complaint-blames-the-follower", File: healthDir + "complaints.go",
@@ -59,6 +65,7 @@ var tableHealth = []Mutant{
 		Also: []Replacement{
 			{healthDir + "complaints.go", `len(c.leaders) > 0 && !c.isOf(self)`, `false`},
 			{healthDir + "complaints.go", `place = max(place, 1+slices.Index(r.complaint.leaders, id))`, ``},
+			withoutPadding,
 		},
 	},
 	{

@@ -13,12 +13,6 @@ const (
 	aimedTrialsSign  = ", in rounds"
 	// trialClients begins a round. Only host M has clients in it, or all hosts if M is 0.
 	trialClients = "clients"
-	// retrySteps is the time after which a further leader is tried, if the commands of a follower have missed two in a row.
-	retrySteps = 1200 * stepsPerTick
-	// unfitSteps is how long a member counts as unfit after it has stepped down for a fault, which may be over by then.
-	unfitSteps = 200 * stepsPerTick
-	// stalledSteps is the time after which a restore fails if its pieces do not arrive. The leader then waits 30 ticks more.
-	stalledSteps = 630 * stepsPerTick
 )
 
 var aimedTrialKinds = []string{trialClients}
@@ -54,15 +48,9 @@ func newAimedTrialsPlan(seed uint64) *machinePlan {
 // aimedTrialsRun is a trialsRun whose faults begin and end while its clients work.
 type aimedTrialsRun struct {
 	*trialsRun
-	// faults are the lasting ones since the step faultsChanged. Former ones may have effects until the step calmFrom.
-	faults                  []*lastingFault
-	faultsChanged, calmFrom int
-	// missed are the terms whose leaders could not receive the commands of the only client, since its last answer.
-	// A further leader is due at the step retryAt.
-	missed  []uint64
-	retryAt int
-	// abortAt is the step at which a stalled restore must have failed, or 0.
-	abortAt int
+	// faults are the lasting ones since the step faultsChanged.
+	faults        []*lastingFault
+	faultsChanged int
 }
 
 func (t *Test) newAimedTrialsRun(p *machinePlan) *aimedTrialsRun {
@@ -136,54 +124,9 @@ func (r *aimedTrialsRun) workUntil(end int, done func() bool) {
 	}
 }
 
-// noteFaults begins the wait for an answer anew if a fault has begun or ended, or if the manual allows a longer one.
+// noteFaults begins the wait for an answer anew if a fault has begun or ended.
 func (r *aimedTrialsRun) noteFaults() {
-	r.noteMissed()
-	r.noteStalled()
 	if !slices.Equal(r.faults, r.lasting) {
-		if slices.ContainsFunc(r.faults, func(f *lastingFault) bool { return !slices.Contains(r.lasting, f) }) {
-			r.calmFrom = r.now + unfitSteps
-		}
 		r.faults, r.changed, r.faultsChanged = slices.Clone(r.lasting), r.now, r.now
-	}
-	if r.now < max(r.calmFrom, r.retryAt, r.abortAt) {
-		r.changed = r.now
-	}
-}
-
-// noteMissed finds out whether the commands of the only client miss two leaders in a row. No fact tells that from a
-// fault of the client's own host, so the manual promises a further leader only after retrySteps.
-func (r *aimedTrialsRun) noteMissed() {
-	g := r.groups[0]
-	leader := g.chosen(0)
-	if r.only == nil || leader == nil || leader.host == r.only {
-		return
-	}
-	if c := r.callers[g.member(r.only.id)]; c != nil && c.client == nil {
-		r.missed, r.retryAt = nil, 0
-	}
-	term := leader.sim.View().Leads.Term
-	misses := dropsLarge(r.only, leader.host) || r.isBarred(r.only.id, leader.host.id)
-	if misses && term != 0 && !slices.Contains(r.missed, term) {
-		r.missed = append(r.missed, term)
-		if len(r.missed) > 1 {
-			r.retryAt = r.now + retrySteps<<(len(r.missed)-2)
-		}
-	}
-}
-
-// noteStalled finds out whether the pieces of an open restore miss the leader. No fact tells that from a slow link behind
-// a proxy, so commands wait until the restore fails.
-func (r *aimedTrialsRun) noteStalled() {
-	g := r.groups[0]
-	leader := g.chosen(0)
-	stalls := leader != nil && leader.sim.Underway().Restoring && slices.ContainsFunc(g.truth.restores, func(c *machineClient) bool {
-		sender := c.member.host
-		return !c.over && sender != leader.host && (dropsLarge(sender, leader.host) || r.isBarred(sender.id, leader.host.id))
-	})
-	if !stalls {
-		r.abortAt = 0
-	} else if r.abortAt == 0 {
-		r.abortAt = r.now + stalledSteps
 	}
 }

@@ -321,8 +321,11 @@ var ofLibrary = []saved{
 3 slow-disks 1 68 1000000 group 2`,
 	},
 	{
-		name:   "the only caller is served if its commands miss two leaders in a row, each for a fault of its own",
-		undo:   replace("internal/replica/engine/group_receive.go", `g.health.Forwarded(m.From, g.leader.id)`, ``),
+		name: "the only caller is served if its commands miss two leaders in a row, each for a fault of its own",
+		undo: slices.Concat(
+			replace("internal/replica/engine/group_receive.go", `g.health.Forwarded(m.From, g.leader.id)`, ``),
+			replace("internal/replica/health/observe.go", `a.Pad = v.toPad(own)`, ``),
+		),
 		breaks: mutants.Progress,
 		schedule: `seed 20270104328967, 3 members, snapshots after 3649 bytes, idle groups rest, with lasting faults
 0 hidden 0 75 1000000
@@ -415,6 +418,84 @@ var ofLibrary = []saved{
 0 clients 2 0 0
 0 large-in 0 0 1000000
 0 restore 2 10000 1000000`,
+	},
+	{
+		name:   "a second leader that gets no commands hands over to a member that padding reaches",
+		undo:   replace("internal/replica/health/leader.go", `, s.reachesHeir(v, m):`, `:`),
+		breaks: mutants.Progress,
+		schedule: `seed 1106, 3 members, snapshots after 2337 bytes, with lasting faults, in rounds
+0 clients 2 0 0
+0 large-in 4 77 1000000 aimed handover 0 1 subject none
+0 large-in 0 98 387`,
+	},
+	{
+		name:   "a leader heeds the complaint of a member that has stepped down for the faults of others",
+		undo:   replace("internal/replica/health/padding.go", `(s.Signs(v, from) &^ Isolated).Unfit()`, `s.Signs(v, from).Unfit()`),
+		breaks: mutants.Progress,
+		schedule: `seed 5312, 3 members, snapshots after 2276 bytes, with lasting faults, in rounds
+0 clients 0 0 0
+0 stuck-disk 1 56 1000000 aimed handover 0 5 subject none
+0 stuck-disk 3 32 207 aimed next 0 2 leader none
+0 stuck-disk 0 76 1000000
+0 mend 0 0 0
+1 clients 1 0 0
+1 slow-disk 3 37 465 aimed handover 0 6 subject none
+1 mend 0 0 0
+2 clients 2 0 0
+2 large-in 2 80 343 aimed comparison 0 11 bystander none
+2 large-in 1 60 1000000 aimed next 0 8 bystander none
+2 verify 3 2 1000000
+2 mend 0 0 0`,
+	},
+	{
+		name:   "a member that has stepped down replaces a leader that gets no commands",
+		undo:   replace("internal/replica/health/leader.go", `signs.Has(Isolated) && v.reachesMajority(m.ID)`, `false`),
+		breaks: mutants.Progress,
+		schedule: `seed 5312, 3 members, snapshots after 2276 bytes, with lasting faults, in rounds
+0 clients 0 0 0
+0 stuck-disk 1 56 1000000 aimed handover 0 5 subject none
+0 stuck-disk 3 32 207 aimed next 0 2 leader none
+0 stuck-disk 0 76 1000000
+0 mend 0 0 0
+1 clients 1 0 0
+1 slow-disk 3 37 465 aimed handover 0 6 subject none
+1 mend 0 0 0
+2 clients 1 0 0
+2 large-in 2 80 343 aimed comparison 0 11 bystander none
+2 large-in 1 60 1000000 aimed next 0 8 bystander none
+2 verify 3 2 1000000
+2 mend 0 0 0`,
+	},
+	{
+		name:   "of two members that have stepped down, the one that has recovered is elected",
+		undo:   replace("internal/replica/health/observe.go", `recovered && !s.othersCanElect(v)`, `recovered && false`),
+		breaks: mutants.Progress,
+		schedule: `seed 5561, 3 members, snapshots after 2147 bytes, with lasting faults, in rounds
+0 clients 0 0 0
+0 large 0 27 1000000 aimed handover 0 5 leader none
+0 large 6 19 401 aimed next 0 7 subject none
+0 large 0 77 538`,
+	},
+	{
+		name:   "a member that has recovered gives no head start to voters that cannot elect",
+		undo:   replace("internal/replica/health/padding.go", `!m.Host.silent && !s.Signs(v, m).Has(Isolated)`, `!m.Host.silent`),
+		breaks: mutants.Progress,
+		schedule: `seed 381, 3 members, snapshots after 589 bytes, with lasting faults, in rounds
+0 clients 0 0 0
+0 full-disk 2 10 1000000 aimed comparison 0 26 leader none
+0 full-disk 4 65 432 aimed next 0 2 leader none
+0 verify 3 1 1000000
+0 mend 0 0 0
+1 clients 3 0 0
+1 full-disk 5 26 1000000 aimed restore 0 11 subject none
+1 large-in 1 0 166 aimed next 0 9 leader none
+1 restore 3 10008 1000000
+1 mend 0 0 0
+2 clients 1 0 0
+2 large 0 44 489 aimed handover 0 2 subject none
+2 large 3 99 221 aimed next 0 6 subject none
+2 large 0 87 1000000
+2 mend 0 0 0`,
 	},
 }
 

@@ -216,7 +216,7 @@ func (n *network) receive(link *link, b []byte) error {
 		case f.Kind == 0:
 			continue
 		}
-		if f.Message != nil && wire.LaneOf(f.Message) == wire.LaneBulk {
+		if f.Message != nil && wire.LaneOf(f.Message) == wire.LaneBulk || f.Kind == wire.FramePadding {
 			n.received[f.From]++
 		}
 		n.frame[0] = f
