@@ -156,10 +156,11 @@ func TestChangeOutlastsItsLeadership(t *testing.T) {
 			for id := uint64(2); id <= 4; id++ {
 				c.SlowDisk(id, tick)
 			}
+			const testWrite = tick
 			if test.cutOff {
-				time.AfterFunc(3*tick/2, func() { c.CutOff(1) })
+				time.AfterFunc(testWrite+3*tick/2, func() { c.CutOff(1) })
 			} else {
-				time.AfterFunc(tick/2, func() { _ = m.Lead(t.Context(), 2) })
+				time.AfterFunc(testWrite+tick/2, func() { _ = m.Lead(t.Context(), 2) })
 			}
 			began := time.Now()
 			leading, err := m.Leading(within(t, test.deadline))

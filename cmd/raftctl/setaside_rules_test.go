@@ -232,6 +232,18 @@ func TestReplacementWithoutAURLNeedsASpareVoter(t *testing.T) {
 	}
 }
 
+func TestReplacementWithoutAURLReliesOnATestedStatus(t *testing.T) {
+	url := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		st := statusOf("leader up up")
+		st.Asked, st.Level, st.Spare = 1, admin.OK, 1
+		if r.URL.Query().Get("survey") == "true" {
+			st.Spare = 0
+		}
+		_ = json.NewEncoder(w).Encode(st)
+	}))
+	user{t: t}.expect(cli.ExitWarning, "ok-to-replace 2 --url "+url, "cannot do without")
+}
+
 // serveStatuses responds as member 1, with one status after the other. It repeats the last one.
 func serveStatuses(t *testing.T, all ...*admin.Status) string {
 	var asked atomic.Int32

@@ -10,7 +10,7 @@
 //
 //	route           body     response
 //	GET  ./                  the status page
-//	GET  status              Status. Parameter: survey=true, on a Host
+//	GET  status              Status. Parameter: survey=true, to check as ok-to-stop does
 //	GET  groups              Groups, on a Host. Parameters: offset, and limit (default 100)
 //	GET  health              text; 200 or 503
 //	GET  ready               text; 200 or 503
@@ -74,7 +74,8 @@
 // # Stopping a member
 //
 // ok-to-stop succeeds if the other voters are a working majority without this member. It asks them, and counts only
-// those that respond and have caught up. [Status].MustStay gives the reason for a failure. With wait=10m, or timeout=10m,
+// those that respond, have caught up, and complete a test write. It waits for a slow disk until that counts as hanging.
+// [Status].MustStay gives the reason for a failure. With wait=10m, or timeout=10m,
 // it waits up to that long for the check to pass, and then reserves the stop: the others count this member as
 // stopped for a minute, or until it restarts. Meanwhile the member does not count towards fault tolerance, and the
 // leader rejects any membership change after which the majority would depend on it. A Host may stop if the others

@@ -84,7 +84,8 @@ type Status struct {
 	Empty          bool `json:"empty,omitempty"`
 	NeedsBootstrap bool `json:"needs_bootstrap,omitempty"`
 	// MustStay explains why the route ok-to-stop fails on the member or host that served this request, or is empty. For
-	// a whole Host, it is set only if the request has the parameter survey=true, because each group must be asked.
+	// a whole Host, it is set only if the request has the parameter survey=true, because each group must be asked. Only
+	// with that parameter do MustStay and Spare depend on a test write of each voter.
 	MustStay      string        `json:"must_stay,omitempty"`
 	MustStayCause replica.Cause `json:"must_stay_cause,omitempty"`
 	// Locked explains why the client has read-only access: it is the error that a request to change the cluster would

@@ -33,7 +33,7 @@ func whyNoSpare(spare, voters int, fit []uint64, reports ...replica.Status) stri
 		}
 	}
 	// The reports show no joint configuration, no first dial that is under way, and on a Host no links between other hosts.
-	return ", because a connection between two voters is missing, as just after a restart, or the membership is changing"
+	return ", because a connection between two voters is missing, as just after a restart, or drops large packets, or the membership is changing"
 }
 
 // whyNoSpareOnHost is whyNoSpare for the first of the weakest groups.

@@ -46,7 +46,7 @@ func TestStatusSaysWhyNoFailureIsTolerated(t *testing.T) {
 		"no contact, and a failed voter": {5, func(r *run) { r.Kill(5); r.delay.Store(int64(4 * time.Second)) },
 			"because member member-2 has no contact with member member-3", "or the membership is changing"},
 		"one of two connections": {3, func(r *run) { r.refuses.Store(true); _ = r.last.Load().(net.Conn).Close() },
-			"no failure, because a connection between two voters is missing, as just after a restart, or the membership is changing",
+			"no failure, because a connection between two voters is missing, as just after a restart, or drops large packets, or the membership is changing",
 			"tolerates 1 failure"}, // a host asks no others
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raft/raft/internal/cli/advice"
 	"github.com/raft/raft/internal/replica/base"
+	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/private"
 	"github.com/raft/raft/internal/sys/notify"
@@ -24,18 +25,22 @@ func (h *handler) getStatus(w http.ResponseWriter, r *http.Request) error {
 	var s Status
 	locked := h.guard.admit(r)
 	who := audience(locked == nil)
+	ctx, asksToStop := r.Context(), r.URL.Query().Get("survey") == "true"
 	if h.wholeHost(r) {
 		s = h.hostStatus(h.host.Status(), who).Status
-		if r.URL.Query().Get("survey") == "true" {
+		if asksToStop {
 			liftDeadlines(w)
-			s.MustStay, s.MustStayCause = h.hostMustStayInTurn(r.Context()).Parts()
+			s.MustStay, s.MustStayCause = h.hostMustStayInTurn(ctx).Parts()
 		}
 	} else {
 		m, group, err := h.memberOf(r)
 		if err != nil {
 			return err
 		}
-		s = who.survey(r.Context(), m)
+		if asksToStop {
+			ctx = withDiskTest(ctx, engine.AwaitDisks)
+		}
+		s = who.survey(ctx, m)
 		if h.host != nil {
 			s.Group = new(ID(group))
 		}

@@ -114,6 +114,7 @@ func depart(ctx context.Context, check stopCheck) (why base.Reason) {
 
 // mustStay asks the other members, and returns why this one may not stop, if so. A member that has ended may stop.
 func mustStay(ctx context.Context, m replica.AnyMember) (why base.Reason) {
+	ctx = withDiskTest(ctx, engine.AwaitDisks)
 	for range stopSurveys {
 		reports, heard := m.Survey(ctx), m.Status()
 		own := ownReport(reports, heard)

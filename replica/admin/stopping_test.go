@@ -35,6 +35,18 @@ func TestOKToStop(t *testing.T) {
 			c.do(1)
 			synctest.Wait()
 		}, http.StatusServiceUnavailable, "member-3"},
+		{"a disk hangs in an idle cluster", func(c cluster) { c.SlowDisk(3, time.Hour) }, http.StatusServiceUnavailable, "member-3"},
+		{"its own disk hangs", func(c cluster) { c.SlowDisk(2, time.Hour) }, http.StatusOK, "ok"},
+		{"a disk is slow", func(c cluster) { c.SlowDisk(3, 700*time.Millisecond) }, http.StatusOK, "ok"},
+		{"all disks are slow", func(c cluster) {
+			for id := range uint64(3) {
+				c.SlowDisk(id+1, 2*time.Second)
+			}
+		}, http.StatusOK, "ok"},
+		{"a member loses power while a disk is slow", func(c cluster) {
+			c.SlowDisk(1, 3*time.Second)
+			time.AfterFunc(time.Second, func() { c.Crash(3) })
+		}, http.StatusServiceUnavailable, "member-3"},
 		{"two voters are left", func(c cluster) { c.on(2).post("remove", admin.Change{Member: "3"}) }, http.StatusServiceUnavailable, "1 of 2 voters"},
 		{"it has no vote", func(c cluster) {
 			c.on(2).post("add", admin.Change{Member: "2", NonVoter: true})
@@ -58,6 +70,41 @@ func TestOKToStop(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSpareOfAnIdleCluster(t *testing.T) {
+	for name, test := range map[string]struct {
+		fault         func(c cluster)
+		plain, tested int
+	}{
+		"a disk is slow":            {func(c cluster) { c.SlowDisk(3, 700*time.Millisecond) }, 1, 1},
+		"a disk hangs":              {func(c cluster) { c.SlowDisk(3, time.Hour) }, 1, 0},
+		"the own disk hangs":        {func(c cluster) { c.SlowDisk(2, time.Hour) }, 1, 0},
+		"large packets are dropped": {func(c cluster) { c.DropLarge(3) }, 0, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t)
+				time.Sleep(2 * time.Second)
+				test.fault(c)
+				assert.Equal(t, test.plain, c.on(2).status().Spare)
+				assert.Equal(t, test.tested, decode[admin.Status](t, c.on(2).get("status?survey=true"), http.StatusOK).Spare)
+			})
+		})
+	}
+}
+
+func TestOKToStopAddsNoEntry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		time.Sleep(2 * time.Second)
+		last := c.Member(1).Status().LastIndex
+		stranger := client{t, admin.Handler(c.Member(2), admin.Options{Private: true})}
+		for range 20 {
+			require.Equal(t, "ok\n", stranger.get("ok-to-stop").Body.String())
+		}
+		require.Equal(t, last, c.Member(1).Status().LastIndex)
+	})
 }
 
 func TestOKToStopCountsAMemberThatTrails(t *testing.T) {
@@ -106,6 +153,10 @@ func TestHostMustStayForOneGroup(t *testing.T) {
 		c := client{t, admin.Handler(first, withToken)}
 		require.Equal(t, "ok\n", c.get("ok-to-stop").Body.String())
 		require.Equal(t, []int{groups, 1}, []int{first.Metrics().Resting, first.Metrics().Spare}, "asking wakes no group")
+		network.SlowDisk(3, time.Hour)
+		require.Contains(t, c.mustStay(), "its disk hangs")
+		network.SlowDisk(3, 0)
+		c.await("ok-to-stop", http.StatusOK, "ok")
 		require.NoError(t, memberOf(third, 299).Close())
 		require.Contains(t, c.mustStay(), "needed in group 299")
 		require.Equal(t, "ok\n", c.get("ok-to-stop?group=7").Body.String())

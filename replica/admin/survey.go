@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/replica"
 )
@@ -17,9 +18,17 @@ const (
 	surveyPause = 50 * time.Millisecond
 )
 
+// withDiskTest says how surveys treat the disks, unless ctx says that already.
+func withDiskTest(ctx context.Context, test engine.DiskTest) context.Context {
+	if ctx.Value(engine.DiskTestKey{}) != nil {
+		return ctx
+	}
+	return context.WithValue(ctx, engine.DiskTestKey{}, test)
+}
+
 // look asks all members. It asks again after a late answer, a handover or a restart, which are no cause for alarm.
 func look(ctx context.Context, m replica.AnyMember) *view {
-	ctx, cancel := context.WithTimeout(ctx, surveyTime)
+	ctx, cancel := context.WithTimeout(withDiskTest(ctx, engine.SkipDisks), surveyTime)
 	defer cancel()
 	var earlier []replica.Status
 	for {

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 
 	"github.com/raft/raft/internal/replica/belonging"
@@ -26,23 +27,35 @@ type paddings struct {
 	wanted belonging.IDs
 	// promised have said that they have sent one. A member of 0.14 sends none.
 	promised belonging.IDs
+	// received holds Config.Received of each wanted voter, from the beginning of the survey.
+	received map[uint64]uint64
 }
 
 func (p *paddings) isMissing(id uint64) bool { return p.wanted.Has(id) && p.promised.Has(id) }
 
-// untestedVoters returns the other fit voters whose large frames are not arriving anyway. An unfit member tests none: the
-// fault may be its own, and must not keep it from stopping.
+// untestedVoters returns the other fit voters. An unfit member tests none: the fault may be its own, and must not keep it
+// from stopping.
 func (g *Group) untestedVoters() (ids belonging.IDs) {
 	v := g.facts()
 	if self := v.Member(v.Self); self == nil || g.health.Signs(v, self).Unfit() {
 		return nil
 	}
 	for i, m := range v.Members {
-		if m.ID != v.Self && g.members.IsVoter(m.ID) && !g.health.Signs(v, &v.Members[i]).Unfit() && !g.engine.receivesLarge(m.ID) {
+		if m.ID != v.Self && g.members.IsVoter(m.ID) && !g.health.Signs(v, &v.Members[i]).Unfit() {
 			ids.Add(m.ID)
 		}
 	}
 	return ids
+}
+
+// noteLargeFrames is called at each tick. The padding of a busy voter may wait behind its commands, which prove as much.
+// Those from before the survey prove nothing.
+func (g *Group) noteLargeFrames(s *Survey) {
+	for _, id := range slices.Clone(s.paddings.wanted) {
+		if g.engine.cfg.Received(id) != s.paddings.received[id] {
+			g.toldPadding(id, s.ID)
+		}
+	}
 }
 
 func (g *Group) sendPadding(to, survey uint64) {
@@ -55,7 +68,7 @@ func (g *Group) toldPadding(from, survey uint64) {
 	for _, s := range g.engine.surveys {
 		if s.ID == survey && s.group == g {
 			s.paddings.wanted.Remove(from)
-			g.stopAwaiting(s, from)
+			g.passedTest(s, from)
 		}
 	}
 }

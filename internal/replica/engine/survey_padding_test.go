@@ -8,6 +8,20 @@ import (
 	"github.com/raft/raft/internal/replica/wire"
 )
 
+func TestSurveyTakesLaterCommandsForPadding(t *testing.T) {
+	m := newEngineMember(t)
+	received := uint64(5)
+	m.engine.cfg.Received = func(uint64) uint64 { return received }
+	s := &Survey{ID: 7, Disks: SkipDisks, Complete: make(chan struct{}, 1)}
+	m.engine.BeginSurvey(m.g, s)
+	m.g.toldStatus(&wire.Frame{From: 2, Data: []byte(`{"Survey":7,"Padded":true,"Status":{"ID":2,"Answer":{"Stored":100}}}`)})
+	m.engine.tick()
+	require.Empty(t, s.Complete)
+	received++
+	m.engine.tick()
+	require.Len(t, s.Complete, 1)
+}
+
 func TestSurveyAwaitsOnlyPromisedPadding(t *testing.T) {
 	const (
 		status        = `"Status":{"ID":2,"Answer":{"Stored":100}}}`
@@ -26,7 +40,7 @@ func TestSurveyAwaitsOnlyPromisedPadding(t *testing.T) {
 		"a member of 0.14 sends none": {[]string{ofLastRelease}, true},
 	} {
 		m := newEngineMember(t)
-		s := &Survey{ID: 7, Complete: make(chan struct{}, 1)}
+		s := &Survey{ID: 7, Disks: SkipDisks, Complete: make(chan struct{}, 1)}
 		m.engine.BeginSurvey(m.g, s)
 		for _, data := range tt.frames {
 			require.Empty(t, s.Complete, name)

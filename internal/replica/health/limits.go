@@ -21,10 +21,10 @@ const (
 	slowTrips, slowTrip, farthestTrip = 3, round, stuckTicks
 	// stallTicks is long enough for a large query, or for an election with a split vote.
 	stallTicks = 2 * stuckTicks
-	// hangTicks is the time after which a write or a read counts as hanging, however slow all disks are.
-	hangTicks = 5 * SilentTicks
+	// HangTicks is the time after which a write or a read counts as hanging, however slow all disks are.
+	HangTicks = 5 * SilentTicks
 	// isolatedTicks is how long a leader that has stepped down stays unfit. As a follower, it may not meet its fault.
-	isolatedTicks = 2 * hangTicks
+	isolatedTicks = 2 * HangTicks
 	// snapshotTicks is how long a snapshot may write nothing. A database may first copy itself.
 	snapshotTicks = forgetTicks / 2
 	// jobTicks is how long the brake remembers. A job may work for minutes before it slows its leader.

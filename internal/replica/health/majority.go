@@ -32,16 +32,16 @@ func (s *State) Guard(v *View, voters []uint64) Verdict {
 		stores := signs.Has(Full) || !signs.Has(Hanging|NoState|Fetching|NotStoring)
 		// A group that wakes takes all members on running hosts as heard, even those that have stopped.
 		heard := m.ID == v.Self || m.Heard && (m.HeardAt > v.ListensSince || v.ListensSince == v.LeaderSince)
-		return heard && (!signs.Unfit() || cure && stores)
+		return heard && !m.FailedTest && (!signs.Unfit() || cure && stores)
 	}
 	advances := func(m *Member) bool {
 		stored := &s.of(m.ID).stored
-		return works(m) &&
+		return works(m) && !m.Untested &&
 			(m.Host.Full || m.Match >= v.Commit || m.Match > stored.index || stored.mark == 0 || stored.hasJustMoved(v.Now))
 	}
 	// One lost packet can delay an answer. A refusal waits until the status names the member.
 	mayWork := func(m *Member) bool {
-		return works(m) || !s.Signs(v, m).Unfit() && v.Now < max(m.HeardAt, v.ListensSince)+SilentTicks
+		return works(m) || !s.Signs(v, m).Unfit() && !m.FailedTest && v.Now < max(m.HeardAt, v.ListensSince)+SilentTicks
 	}
 	switch {
 	case v.keepsMajority(voters, advances):
@@ -175,7 +175,10 @@ func (s *State) Spare(v *View) int {
 	if margin := v.margin(fit); margin <= 0 || v.Leader == 0 {
 		return min(margin, 0)
 	}
-	team := v.team(func(m *Member) bool { return !s.Signs(v, m).Has(unfit|Unanswered) && !m.Joining && !m.Host.Departs() })
+	team := v.team(func(m *Member) bool {
+		passedSurvey := !m.Untested && (m.Answer == nil || !m.Answer.DropsLarge)
+		return !s.Signs(v, m).Has(unfit|Unanswered) && passedSurvey && !m.Joining && !m.Host.Departs()
+	})
 	return max(0, v.margin(func(m *Member) bool { return slices.Contains(team, m) }))
 }
 
@@ -276,6 +279,8 @@ func (s *State) obstacle(v *View, m *Member) string {
 		return "it has not stored the latest commands yet"
 	case m.Answer != nil && m.Answer.DropsLarge:
 		return "its large packets do not arrive here: " + largePackets
+	case m.Answer != nil && m.Answer.Lags == "" && m.Untested:
+		return "its disk has not completed a test write yet"
 	case m.Answer != nil:
 		return strings.Replace(m.Answer.Lags, "this member", "it", 1)
 	case v.Surveyed:

@@ -27,8 +27,8 @@ func TestAwaitsRead(t *testing.T) {
 		"no read":                           {0, 0, false},
 		"a short read":                      {round - 1, round - 1, false},
 		"a long read":                       {round, round, true},
-		"a long queue on a working disk":    {5 * hangTicks, hangTicks - 1, true},
-		"a disk that has ceased to deliver": {hangTicks, hangTicks, false},
+		"a long queue on a working disk":    {5 * HangTicks, HangTicks - 1, true},
+		"a disk that has ceased to deliver": {HangTicks, HangTicks, false},
 	} {
 		v := View{Own: Work{ReadingFor: tt.readingFor}}
 		m := &Member{ID: 2, Host: &Host{}, Heard: true, FetchingFor: tt.fetchingFor, Next: 1}

@@ -11,7 +11,7 @@ func (s *State) readSigns(v *View) Signs {
 	return signs | SlowDisk.when(signs != 0)
 }
 
-func (v *View) readHangs() bool { return v.Own.ReadingFor >= hangTicks }
+func (v *View) readHangs() bool { return v.Own.ReadingFor >= HangTicks }
 
 // awaitsRead reports whether a follower gets no entries because this leader is still reading them. Neither the follower
 // nor the network is then at fault. A short read explains no stall.
@@ -34,7 +34,7 @@ func (v *View) readBlocksHandover() bool {
 func (s *State) observeReads(v *View) {
 	o := &s.notes.office
 	o.reading.observe(v.Commit < v.Last && s.majorityNeedsReads(v), v.Now)
-	if o.pending >= hangTicks && o.reading.hasLasted(stuckTicks, v.Now) {
+	if o.pending >= HangTicks && o.reading.hasLasted(stuckTicks, v.Now) {
 		s.notes.heldUp = v.Commit + 1
 	}
 }

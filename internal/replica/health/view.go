@@ -39,6 +39,8 @@ type Member struct {
 	// Fetching: this leader waits for its own disk to read the member's next entries. FetchingFor is the age of that request.
 	Fetching    bool
 	FetchingFor uint64
+	// Untested: it was asked to show that its disk or its link works, and has not yet. FailedTest: the time for that is over.
+	Untested, FailedTest bool
 
 	// The remaining fields are set only to answer people, because equal inputs of an engine may give other values.
 

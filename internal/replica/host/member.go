@@ -278,12 +278,17 @@ func (m *Member) Survey(ctx context.Context) []engine.Status { return m.survey(c
 func (m *Member) survey(ctx context.Context, s *engine.Survey) []engine.Status {
 	s.ID, s.Complete = rand.Uint64(), make(chan struct{}, 1)
 	s.Departure, _ = ctx.Value(engine.DepartureKey{}).(*engine.Departure)
+	s.Disks, _ = ctx.Value(engine.DiskTestKey{}).(engine.DiskTest)
 	m.worker.Event(func(e *engine.Engine) { e.BeginSurvey(m.group, s) })
-	select {
-	case <-s.Complete:
-	case <-ctx.Done():
-	case <-m.ended:
-	case <-time.After(engine.ElectionTicks * m.host.cfg.Tick):
+	for waits := true; waits; {
+		waits = false
+		select {
+		case <-s.Complete:
+		case <-ctx.Done():
+		case <-m.ended:
+		case <-time.After(engine.ElectionTicks * m.host.cfg.Tick):
+			waits = query(m, m.ended, func(e *engine.Engine) bool { return e.AwaitsDisks(s) })
+		}
 	}
 	if all := query(m, m.ended, func(e *engine.Engine) []engine.Status { return e.EndSurvey(s) }); all != nil {
 		return all

@@ -118,6 +118,9 @@ func perform(m *replica.Member[*Counter, Add, int], words []string) (result any,
 	case "status":
 		status, err := json.Marshal(m.Status())
 		return string(status), err
+	case "survey":
+		all, err := json.Marshal(reflect.ValueOf(m).MethodByName("Survey").Call([]reflect.Value{reflect.ValueOf(ctx)})[0].Interface())
+		return string(all), err
 	case "end":
 		select {
 		case <-m.Done():

@@ -37,6 +37,8 @@ type trialsRun struct {
 	callers map[*machineMember]*caller
 	// only is the one host that has clients, or nil if all have.
 	only *machineHost
+	// idle: no host has clients, until the library promises that they are served.
+	idle bool
 	// changed is the step at which a fault has last begun or ended. No former fault explains an alarm from calmAt on.
 	changed, calmAt int
 	// promised is a group that must go on, whatever its faults are, because the library has said so in promise.
@@ -101,6 +103,8 @@ func (r *trialsRun) try(g *machineGroup, e machineEvent) {
 		r.tryDrain(g, e)
 	case trialReads:
 		r.tryReads(g, e)
+	case trialIdle:
+		r.tryIdle(g, e)
 	case trialStop:
 		r.tryStop(g, e)
 	case trialSpare:
@@ -251,7 +255,7 @@ func (r *trialsRun) call(m *machineMember, due bool) {
 		}
 		c.client = nil
 	}
-	calls := m.sim != nil && (!m.aside || m.group.has(m)) && (r.only == nil || r.only == m.host)
+	calls := !r.idle && m.sim != nil && (!m.aside || m.group.has(m)) && (r.only == nil || r.only == m.host)
 	if calls && c.client == nil && r.now >= c.next {
 		r.served++
 		c.client = r.askFor(m, machineEvent{what: eventDo, other: lastCommand + r.served, length: noTimeout})
@@ -317,7 +321,7 @@ func (r *machineRun) askFor(m *machineMember, e machineEvent) *machineClient {
 
 // goesOn checks that each sound member answers a new command, as the library has promised.
 func (r *trialsRun) goesOn(g *machineGroup, format string, args ...any) {
-	r.promised = g
+	r.promised, r.idle = g, false
 	r.promise = fmt.Sprintf(format, args...)
 	r.changed = r.now
 	served := func(m *machineMember) bool { return r.callers[m].served > r.changed }

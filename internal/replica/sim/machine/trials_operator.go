@@ -41,14 +41,23 @@ func (r *trialsRun) turnOff(m *machineMember, how uint64) {
 	r.changed = r.now
 }
 
+// survey makes a survey as ok-to-stop does.
+func (r *trialsRun) survey(m *machineMember) *simhost.Survey {
+	s := m.sim.Survey(uint64(r.now))
+	s.AwaitDisks()
+	m.host.active = true
+	for waits := true; waits; {
+		waits = !r.work(simhost.SurveyTicks*stepsPerTick, s.Complete) && r.failure == nil && s.AwaitsDisks()
+	}
+	return s
+}
+
 // tryStop asks the voters in turn whether they may stop, and stops each one that says so. The next one is asked at once,
 // before it can have missed the former.
 func (r *trialsRun) tryStop(g *machineGroup, e machineEvent) {
 	var stopped []uint64
 	for _, m := range g.votersFrom(e.member) {
-		survey := m.sim.Survey(uint64(r.now))
-		m.host.active = true
-		r.work(simhost.SurveyTicks*stepsPerTick, survey.Complete)
+		survey := r.survey(m)
 		if r.failure != nil {
 			return
 		}
@@ -67,11 +76,17 @@ func (r *trialsRun) tryStop(g *machineGroup, e machineEvent) {
 // trySpare stops as many voters as a member says may fail, and those first that work best.
 func (r *trialsRun) trySpare(g *machineGroup, e machineEvent) {
 	m := g.chosen(e.member)
-	if m == nil || r.hasUntriedLink(g) {
+	if m == nil {
 		return
 	}
-	voters := g.votersFrom(e.other % 3)
 	spare := m.sim.Status().Spare
+	if r.hasUntriedLink(g) {
+		if m.condition() != sound {
+			return // a member cannot test its own link, and an unfit one tests none
+		}
+		spare = r.survey(m).End().Spare
+	}
+	voters := g.votersFrom(e.other % 3)
 	slices.SortStableFunc(voters, func(a, b *machineMember) int { return int(b.condition() - a.condition()) })
 	for _, voter := range voters[:min(max(spare, 0), len(voters))] {
 		r.turnOff(voter, e.other)

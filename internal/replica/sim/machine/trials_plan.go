@@ -19,12 +19,13 @@ const (
 	trialShared  = "try-shared"  // all voters get the same fault
 	trialJob     = "try-job"     // a fault follows the leader
 	trialDrain   = "try-drain"   // all voters want to stop, and a stop takes time
+	trialIdle    = "try-idle"    // M gets a fault that shows only with commands, none is sent, and other voters are stopped or removed
 	trialReads   = "try-reads"   // followers return to a leader whose reads hang. Of five voters, another one stops if X is odd
 )
 
 var dayKinds = []string{trialPeak, trialShared, trialJob, trialDrain}
 
-var trialKinds = append([]string{trialStop, trialSpare, trialRemove, trialAdd, trialRestore, trialRoll, trialFix, trialReads}, dayKinds...)
+var trialKinds = append([]string{trialStop, trialSpare, trialRemove, trialAdd, trialRestore, trialRoll, trialFix, trialReads, trialIdle}, dayKinds...)
 
 const (
 	// One in trialsEvery seeds has a run of trials.
@@ -70,6 +71,11 @@ func newTrialsPlan(seed uint64) *machinePlan {
 	day := p.newLastingEvent(rng, dayKinds[rng.IntN(len(dayKinds))], p.slots()[0])
 	day.at = len(p.events)
 	p.events = append(p.events, day)
+	if rng.IntN(2) == 0 {
+		idle := p.newLastingEvent(rng, trialIdle, p.slots()[0])
+		idle.at = len(p.events)
+		p.events = append(p.events, idle)
+	}
 	return p
 }
 

@@ -497,6 +497,31 @@ var ofLibrary = []saved{
 2 large 0 87 1000000
 2 mend 0 0 0`,
 	},
+	{
+		name:   "no stop relies on a hanging disk in an idle cluster",
+		undo:   replace("internal/replica/engine/survey.go", `s.unwritten.Add(id)`, ``),
+		breaks: mutants.TrueStatus,
+		schedule: `seed 1, 3 members, snapshots after 2000 bytes, with lasting faults
+0 try-idle 2 0 1000000`,
+	},
+	{
+		name:   "no removal relies on a hanging disk in an idle cluster",
+		undo:   replace("internal/replica/engine/leader_guard.go", `g.untestedDisks(s), `, `belonging.IDs(nil), `),
+		breaks: mutants.TrueStatus,
+		schedule: `seed 1, 3 members, snapshots after 2000 bytes, with lasting faults
+0 try-idle 2 2 1000000`,
+	},
+	{
+		name: "large frames from before a survey prove nothing",
+		undo: replace("internal/replica/engine/survey_padding.go",
+			`g.members.IsVoter(m.ID) &&`, `g.members.IsVoter(m.ID) && !g.engine.receivesLarge(m.ID) &&`),
+		breaks: mutants.TrueStatus,
+		schedule: `seed 9100012, 3 members, snapshots after 1396 bytes, 3 groups, with lasting faults
+0 try-roll 2 6 1000000 group 1
+1 try-roll 3 4 1000000 group 1
+2 try-drain 3 85 1000000 group 1
+3 try-idle 1 88 1000000 group 1`,
+	},
 }
 
 // trustsNewcomers lets each voter store and confirm the first directory id that a new member shows to it.

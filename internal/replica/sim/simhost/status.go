@@ -37,6 +37,12 @@ func (m *Member) Depart(id uint64) *Survey {
 // Complete reports whether all members have answered that are expected to.
 func (s *Survey) Complete() bool { return len(s.survey.Complete) > 0 }
 
+// AwaitDisks lets the survey wait for slow disks, as ok-to-stop does. Call it before the next Step.
+func (s *Survey) AwaitDisks() { s.survey.Disks = engine.AwaitDisks }
+
+// AwaitsDisks reports whether such a survey should go on for another SurveyTicks.
+func (s *Survey) AwaitsDisks() bool { return s.member.worker.Engine().AwaitsDisks(&s.survey) }
+
 // End returns the entry of the member that has asked.
 func (s *Survey) End() (own Status) {
 	for _, status := range s.member.worker.Engine().EndSurvey(&s.survey) {
