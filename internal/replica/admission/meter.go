@@ -18,6 +18,8 @@ type Cost struct {
 	Mean, Low time.Duration
 	// Recent charges the last few commands with all their time in Apply and Commit, and Last those of the last batch.
 	Recent, Last time.Duration
+	// RecentWork is like Recent, but leaves out the Pause.
+	RecentWork time.Duration
 	// Pause is the time of a batch that fewer commands would not shorten.
 	Pause time.Duration
 	// Batch is about the most commands of a recent batch.
@@ -43,8 +45,8 @@ type Meter struct {
 	// reads is the usual wait for read functions.
 	reads time.Duration
 
-	mean, low, last, pause, batch, measured atomic.Int64
-	recent                                  atomic.Int64 // less unknownCost
+	mean, low, last, recentWork, pause, batch, measured atomic.Int64
+	recent                                              atomic.Int64 // less unknownCost
 }
 
 // Note takes a batch that has ended.
@@ -55,7 +57,8 @@ func (m *Meter) Note(b Batch) {
 	if b.Commands == 0 {
 		return
 	}
-	m.work.add(b.Apply+max(0, b.Commit-m.commits.fixed()), b.Commands)
+	work := b.Apply + max(0, b.Commit-m.commits.fixed())
+	m.work.add(work, b.Commands)
 	m.mean.Store(int64(m.work.mean()))
 	m.low.Store(int64(m.work.low()))
 
@@ -63,6 +66,7 @@ func (m *Meter) Note(b Batch) {
 	last := int64(b.Apply+b.Commit) / commands
 	m.last.Store(last)
 	m.recent.Add((last - int64(unknownCost) - m.recent.Load()) * min(commands, fewCommands) / fewCommands)
+	m.recentWork.Add((int64(work)/commands - m.recentWork.Load()) * min(commands, fewCommands) / fewCommands)
 	m.batch.Store(max(commands, m.batch.Load()*7/8))
 	m.measured.Store(min(manyCommands, m.measured.Load()+commands))
 }
@@ -71,7 +75,7 @@ func (m *Meter) Note(b Batch) {
 func (m *Meter) Cost() Cost {
 	return Cost{
 		Mean: time.Duration(m.mean.Load()), Low: time.Duration(m.low.Load()),
-		Recent: unknownCost + time.Duration(m.recent.Load()), Last: time.Duration(m.last.Load()),
+		Recent: unknownCost + time.Duration(m.recent.Load()), Last: time.Duration(m.last.Load()), RecentWork: time.Duration(m.recentWork.Load()),
 		Pause: time.Duration(m.pause.Load()), Batch: int(m.batch.Load()), Measured: int(m.measured.Load()),
 	}
 }

@@ -16,7 +16,7 @@ func TestRoundKeepsItsPromises(t *testing.T) {
 		anyTime := func() time.Duration { return time.Duration(r.Int64N(1 << r.IntN(35))) }
 		v := View{Waiting: 1 + r.IntN(50), Members: 1 + r.IntN(5), Works: r.IntN(8) > 0, Commit: 100}
 		v.Machine = Machine{Now: time.Hour, EndedAt: time.Hour, Index: 100, Taken: 100 * r.Uint64N(2)}
-		v.Cost = Cost{Mean: anyTime(), Low: anyTime(), Recent: anyTime(), Last: anyTime(), Pause: anyTime()}
+		v.Cost = Cost{Mean: anyTime(), Low: anyTime(), Recent: anyTime(), Last: anyTime(), RecentWork: anyTime(), Pause: anyTime()}
 		var g Gate
 		if r.IntN(2) == 0 {
 			g.overload.prove(v.Now, 0)
