@@ -13,6 +13,8 @@ type commits struct {
 	plateau            plateau
 	// quickest is the shortest Commit since the last one without commands, that one included.
 	quickest time.Duration
+	// work is the rest of the time in Commit, for which the commands get the blame.
+	work sample
 }
 
 // An inferred time starts at this fraction, and doubles with each batch that confirms it. It lets the batches grow.
@@ -20,6 +22,20 @@ type commits struct {
 const firstStep = 16
 
 func (c *commits) fixed() time.Duration { return max(c.measured, c.inferred) }
+
+// dearest is how many times the mean work one command may plausibly do in Commit.
+const dearest = 8
+
+// low returns the least that fixed plausibly is. If commands work in Commit, a dear one may have been measured.
+func (c *commits) low() time.Duration {
+	if c.work.n == 0 {
+		return c.fixed()
+	}
+	return max(c.inferred, min(c.measured, c.quickest), c.measured-dearest*c.work.mean())
+}
+
+// workIn returns the part of a Commit for which its commands get the blame.
+func (c *commits) workIn(b Batch) time.Duration { return max(0, b.Commit-c.fixed()) }
 
 func (c *commits) note(b Batch) {
 	c.measure(b)
@@ -32,6 +48,7 @@ func (c *commits) note(b Batch) {
 	} else {
 		c.inferred = min(b.Commit, c.inferred/2)
 	}
+	c.work.add(c.workIn(b), b.Commands)
 }
 
 // measure updates c.measured. The time of a single command may be its own work in Commit. That mistake would last,

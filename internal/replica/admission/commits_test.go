@@ -48,6 +48,25 @@ func TestBatchSizesTellASlowDiskFromDearCommands(t *testing.T) {
 	}
 }
 
+// The Commit of one command takes 300 ms. That may be its own work, if earlier commands have worked in Commit.
+func TestOneSlowCommitProvesASlowDiskOnlyIfCommandsAreCheap(t *testing.T) {
+	for name, test := range map[string]struct {
+		before []Batch
+		least  time.Duration
+	}{
+		"cheap commands":        {batchesOf(ms, 0, 0, 3, 4, 3), 300 * ms},
+		"dear commands":         {batchesOf(ms, 80*ms, 0, 3, 4, 3), ms},
+		"a disk that was slow":  {batchesOf(200*ms, 80*ms, 0, 3, 4, 3), 200 * ms},
+		"a plateau has told it": {batchesOf(300*ms, 0, 7, 6, 6, 5, 5, 5, 4, 4, 4, 4), 300 * ms},
+	} {
+		var m Meter
+		for _, b := range append(test.before, Batch{Commands: 1, Commit: 300 * ms}) {
+			m.Note(b)
+		}
+		assert.Equal(t, test.least, m.Cost().LowPause, name)
+	}
+}
+
 // A few commands of varying cost often take as long as a few more. A wrong Pause would allow batches that are
 // windowPauses times as long.
 func TestDearCommandsNeverPassForASlowDisk(t *testing.T) {

@@ -20,8 +20,8 @@ type Cost struct {
 	Recent, Last time.Duration
 	// RecentWork is like Recent, but leaves out the Pause.
 	RecentWork time.Duration
-	// Pause is the time of a batch that fewer commands would not shorten.
-	Pause time.Duration
+	// Pause is the time of a batch that fewer commands would not shorten. LowPause is the least that it plausibly is.
+	Pause, LowPause time.Duration
 	// Batch is about the most commands of a recent batch.
 	Batch int
 	// Measured counts the commands so far, up to manyCommands.
@@ -45,8 +45,8 @@ type Meter struct {
 	// reads is the usual wait for read functions.
 	reads time.Duration
 
-	mean, low, last, recentWork, pause, batch, measured atomic.Int64
-	recent                                              atomic.Int64 // less unknownCost
+	mean, low, last, recentWork, pause, lowPause, batch, measured atomic.Int64
+	recent                                                        atomic.Int64 // less unknownCost
 }
 
 // Note takes a batch that has ended.
@@ -54,10 +54,11 @@ func (m *Meter) Note(b Batch) {
 	m.commits.note(b)
 	m.reads += (b.Reads - m.reads) / 4
 	m.pause.Store(int64(m.reads + m.commits.fixed()))
+	m.lowPause.Store(int64(m.reads + m.commits.low()))
 	if b.Commands == 0 {
 		return
 	}
-	work := b.Apply + max(0, b.Commit-m.commits.fixed())
+	work := b.Apply + m.commits.workIn(b)
 	m.work.add(work, b.Commands)
 	m.mean.Store(int64(m.work.mean()))
 	m.low.Store(int64(m.work.low()))
@@ -76,6 +77,7 @@ func (m *Meter) Cost() Cost {
 	return Cost{
 		Mean: time.Duration(m.mean.Load()), Low: time.Duration(m.low.Load()),
 		Recent: unknownCost + time.Duration(m.recent.Load()), Last: time.Duration(m.last.Load()), RecentWork: time.Duration(m.recentWork.Load()),
-		Pause: time.Duration(m.pause.Load()), Batch: int(m.batch.Load()), Measured: int(m.measured.Load()),
+		Pause: time.Duration(m.pause.Load()), LowPause: time.Duration(m.lowPause.Load()),
+		Batch: int(m.batch.Load()), Measured: int(m.measured.Load()),
 	}
 }

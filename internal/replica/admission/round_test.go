@@ -16,7 +16,7 @@ func TestRoundKeepsItsPromises(t *testing.T) {
 		anyTime := func() time.Duration { return time.Duration(r.Int64N(1 << r.IntN(35))) }
 		v := View{Waiting: 1 + r.IntN(50), Members: 1 + r.IntN(5), Works: r.IntN(8) > 0, Commit: 100}
 		v.Machine = Machine{Now: time.Hour, EndedAt: time.Hour, Index: 100, Taken: 100 * r.Uint64N(2)}
-		v.Cost = Cost{Mean: anyTime(), Low: anyTime(), Recent: anyTime(), Last: anyTime(), RecentWork: anyTime(), Pause: anyTime()}
+		v.Cost = Cost{Mean: anyTime(), Low: anyTime(), Recent: anyTime(), Last: anyTime(), RecentWork: anyTime(), Pause: anyTime(), LowPause: anyTime()}
 		var g Gate
 		if r.IntN(2) == 0 {
 			g.overload.prove(v.Now, 0)
@@ -47,4 +47,22 @@ func TestRoundKeepsItsPromises(t *testing.T) {
 		}
 	}
 	require.Len(t, seen, 3)
+}
+
+// A longer window would amortize a slow disk. But if the slow Commit was a command's work, hurried callers would time out.
+func TestDoubtfulPauseLeavesTimeForHurriedCallers(t *testing.T) {
+	const cost, pause, timeout = 100 * ms, 300 * ms, 3000 * ms
+	proposed := func(lowPause time.Duration) (work time.Duration) {
+		v := View{Waiting: 100, Members: 1, Works: true, Commit: 100}
+		v.Machine = Machine{Now: time.Hour, EndedAt: time.Hour, Index: 100, Taken: 100}
+		v.Cost = Cost{Mean: cost, Low: cost, Recent: cost, Last: cost, Pause: pause, LowPause: lowPause, Measured: manyCommands}
+		var g Gate
+		g.Called(timeout, v.Now)
+		for round := g.Begin(v); round.Judge(Command{}) == Propose; {
+			work += cost
+		}
+		return work
+	}
+	require.Less(t, proposed(ms), timeout/2)
+	require.Greater(t, proposed(pause), leastPauses*pause)
 }
