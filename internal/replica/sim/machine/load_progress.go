@@ -18,9 +18,9 @@ import (
 const (
 	// tripTime is the longest time from a proposal until the member has heard of its commit, and has stored the entry.
 	tripTime = 200 * time.Millisecond
-	// The manual lets some calls time out whenever an overload starts. That happens again if a state machine runs out of
-	// work after cheap commands. So a minute is bad only if it exceeds both these limits.
-	mostFailedPercent, mostFailedCalls = 50, 10
+	// The manual lets some calls time out whenever an overload starts, or a Commit is beyond its 99th percentile.
+	// So a minute is bad only if it exceeds both these limits.
+	mostFailedPercent, mostFailedCalls = 10, 5
 	// The manual promises no share of the capacity if Commit is slow. Up to quickCommit, it is not.
 	leastBusyPercent, quickCommit = 50, 20 * time.Millisecond
 )
