@@ -246,7 +246,7 @@ var ofLibrary = []saved{
 		undo: replace("internal/replica/health/majority.go",
 			`return v.hasLinkedMajority(voters, chosen)`, `return v.marginOf(voters, chosen) >= 0`),
 		breaks: mutants.TrueStatus,
-		schedule: `seed 4, 3 members, snapshots after 1953 bytes, with lasting faults
+		schedule: `seed 8, 3 members, snapshots after 1953 bytes, with lasting faults
 1 try-add 1 9 1000000
 2 mend 3 57 1000000
 3 hidden 1 12 1000000
@@ -314,7 +314,7 @@ var ofLibrary = []saved{
 		name:   "a handover for the balance blames no disk if all have just become slow",
 		undo:   replace("internal/replica/engine/leader_balance.go", `e.own.HasSlowerDisk(&to.Host, e.now)`, `e.own.Load.Slower(to.Load)`),
 		breaks: mutants.NoFalseAlarm,
-		schedule: `seed 77, 3 members, snapshots after 2506 bytes, 3 groups, with lasting faults
+		schedule: `seed 75, 3 members, snapshots after 2506 bytes, 3 groups, with lasting faults
 0 large 0 84 1000000 group 1
 1 try-stop 0 8 1000000 group 1
 2 mend 0 47 1000000 group 1

@@ -29,7 +29,7 @@ var ofSimulator = []saved{
 1840 demote 3 1 293
 1840 do 1 38 1000000 # {Number:3391235589}
 1880 slow 2 3 45
-1907 demote 2 3 164
+1897 demote 2 3 164
 1961 spoil 2 0 41
 1961 spoil 3 0 34
 2420 read 3 1 236`,
@@ -46,7 +46,7 @@ var ofSimulator = []saved{
 		name:   "the majority is lost after a removal that no running member knows",
 		undo:   replace("internal/replica/sim/machine/stranded.go", `g.lacksMajority(c.voters) || g.lacksMajority(c.outgoing)`, `false`),
 		breaks: mutants.Recovery,
-		schedule: `seed 411864, 3 members, snapshots after 1984 bytes
+		schedule: `seed 1, 3 members, snapshots after 1984 bytes
 1093 power 3 5 424
 1126 remove 2 2 113
 1242 kill 1 4 225
