@@ -35,3 +35,13 @@ func TestReadinessIsRememberedOnceAllConnectionsStand(t *testing.T) {
 		})
 	}
 }
+
+func TestStatusCountsAConnectionToAClaimedAddressAsALink(t *testing.T) {
+	for connected, misses := range map[bool][]uint64{true: nil, false: {2}} {
+		m := newEngineMember(t)
+		m.engine.cfg.Contact = func(uint64) belonging.Contact { return belonging.Contact{Connected: connected} }
+		m.receive(&raftpb.Message{Type: raftpb.MsgHeartbeat})
+		m.settle()
+		require.Equal(t, misses, m.engine.Status(m.g).Answer.Misses)
+	}
+}

@@ -385,13 +385,6 @@ var ofLibrary = []saved{
 3526 do 4 85 1000000 group 4 # {Number:525999187}`,
 	},
 	{
-		name:   "a connection to a claimed address is a link",
-		undo:   replace("internal/replica/engine/health.go", `!contact.Connected && e.remotes.dialed[m.ID] == nil`, `e.remotes.dialed[m.ID] == nil`),
-		breaks: mutants.NoFalseAlarm,
-		schedule: `seed 8000272, 5 members, snapshots after 2706 bytes, with lasting faults
-0 flap 0 144 1000000`,
-	},
-	{
 		name:   "an idle member saves an extent again after a failure",
 		undo:   replace("internal/replica/kernel/kernel.go", `notify.Send(k.noted)`, ``),
 		breaks: mutants.OneHistory,
