@@ -131,6 +131,11 @@ func (g *Group) lagsForItsDisk() bool {
 	return signs.Has(health.NotStoring) && signs.Has(health.Writing)
 }
 
+// losesPiece returns health.Work.LosesPiece. A handover would break the attempt, so only one that has yielded counts.
+func (r *restores) losesPiece(n *node) bool {
+	return r.work != nil && r.work.sender.Loses(r.yield.Attempt(), n.restoreView())
+}
+
 // RestoreFailed is called when a caller makes no further attempt.
 func (g *Group) RestoreFailed() { g.restores.yield = restore.Yield{} }
 

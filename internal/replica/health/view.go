@@ -74,6 +74,8 @@ type Work struct {
 	Failed Signs
 	// LostRounds counts how often in a row the proposals of this follower were lost, or not acknowledged.
 	LostRounds int
+	// LosesPiece: a piece of this follower's restore does not reach the leader.
+	LosesPiece bool
 }
 
 func (v *View) leads() bool { return v.Leader == v.Self }

@@ -69,6 +69,11 @@ func (s *Sender[C]) Holds(v View) bool {
 	return slices.ContainsFunc(s.waiting, func(w *sent[C]) bool { return w.piece.Number > 0 || !w.isStuck(v) })
 }
 
+// Loses reports whether a piece of an attempt is stuck on its way to the leader.
+func (s *Sender[C]) Loses(id uint64, v View) bool {
+	return slices.ContainsFunc(s.waiting, func(w *sent[C]) bool { return w.piece.ID == id && w.leaderLast == 0 && w.isStuck(v) })
+}
+
 // Calls returns the calls that wait.
 func (s *Sender[C]) Calls() (calls []C) {
 	for _, w := range s.waiting {

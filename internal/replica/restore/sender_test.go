@@ -109,6 +109,8 @@ func TestSenderTellsAStuckPieceFromASlowOne(t *testing.T) {
 			tt.then(s)
 			s.view.Now++
 			assert.Equal(t, tt.stuck, s.Step(s.view)[0].Stuck, name)
+			assert.Equal(t, tt.stuck && name != "it does not come back", s.Loses(7, s.view), name)
+			assert.False(t, s.Loses(8, s.view), "%s: of another attempt", name)
 			assert.Equal(t, number > 0 || !tt.stuck, s.Holds(s.view), name)
 		}
 	}

@@ -20,6 +20,9 @@ func (y *Yield) Stalled(id uint64) (yields bool) {
 	return y.attempt == id
 }
 
+// Attempt returns the id of the attempt that has yielded, or 0.
+func (y *Yield) Attempt() uint64 { return y.attempt }
+
 // Interrupted is called when an attempt must begin again. It reports whether the first piece must then hold data.
 func (y *Yield) Interrupted(now uint64) (testsLink bool) {
 	if y.attempt != 0 && y.failAt == 0 {

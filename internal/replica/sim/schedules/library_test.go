@@ -515,6 +515,26 @@ var ofLibrary = []saved{
 2 try-drain 3 85 1000000 group 1
 3 try-idle 1 88 1000000 group 1`,
 	},
+	{
+		name:   "a leader hands over if the pieces of a restore do not reach it",
+		undo:   replace("internal/replica/health/observe.go", `w.LosesPiece && v.leaderAwaitsProposals()`, `false`),
+		breaks: mutants.Progress,
+		schedule: `seed 5852, 3 members, snapshots after 1122 bytes, with lasting faults, in rounds
+0 clients 0 0 0
+0 slow-disk 2 57 51 aimed admission 4 9 leader none
+0 large 2 96 254 aimed next 0 1 leader none
+0 add 2 4 1000000
+0 mend 0 0 0
+1 clients 0 0 0
+1 large-out 5 52 347 aimed comparison 0 0 leader none
+1 large-out 1 14 1000000 aimed next 0 0 bystander none
+1 verify 2 3 1000000
+1 mend 0 0 0
+2 clients 3 0 0
+2 large 6 46 91 aimed restore 0 0 subject none
+2 large 3 81 1000000 aimed next 0 5 subject none
+2 restore 3 10016 1000000`,
+	},
 }
 
 // trustsNewcomers lets each voter store and confirm the first directory id that a new member shows to it.
