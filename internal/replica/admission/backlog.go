@@ -66,6 +66,9 @@ func (b *backlog) counted() int {
 	return min(own*b.members, max(b.entriesWith(0), b.withOthers(own)))
 }
 
+// othersHaveFilledLog reports whether this member has less than its equal share of the unfinished entries.
+func (b *backlog) othersHaveFilledLog() bool { return (b.own+b.proposed)*b.members < b.entriesWith(0) }
+
 // isWithin reports whether all known commands take less than d.
 func (b *backlog) isWithin(d time.Duration) bool {
 	return b.waited+times(b.entriesWith(b.waiting), max(b.Low, b.Recent)) <= d

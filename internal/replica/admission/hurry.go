@@ -104,8 +104,7 @@ func (r *Round) mayFillLog(c Command) bool {
 		return false
 	}
 	if c.Timeout > h.all.at(b.Now)*9/8 {
-		othersHaveFilledIt := (b.own+b.proposed)*b.members < b.entriesWith(0)
-		return othersHaveFilledIt && r.hurried(c) == 0
+		return b.othersHaveFilledLog() && r.hurried(c) == 0
 	}
 	competes := 5*r.gate.recentOwn < 4*r.gate.recentEntries
 	cannotWait := r.crowd+b.waited > c.Left*3/4

@@ -66,3 +66,23 @@ func TestDoubtfulPauseLeavesTimeForHurriedCallers(t *testing.T) {
 	require.Less(t, proposed(ms), timeout/2)
 	require.Greater(t, proposed(pause), leastPauses*pause)
 }
+
+// Another member has filled the log with work for 8 s. The own window is less than a second.
+func TestPatientCallersWithADeadlineShareALongLog(t *testing.T) {
+	const s, cost, entries = time.Second, 80 * ms, 100
+	proposed := func(timeout, hurried time.Duration) (n int) {
+		v := View{Waiting: 100, Members: 3, Works: true, Commit: 100 + entries}
+		v.Machine = Machine{Now: time.Hour, Index: 100, Taken: 100 + entries, TakenAt: time.Hour - 4*s}
+		v.Cost = Cost{Mean: cost, Low: cost, Recent: cost, Last: cost, RecentWork: cost, Batch: entries, Measured: manyCommands}
+		var g Gate
+		g.Handed(Task{At: v.TakenAt, Index: v.Commit, Entries: entries})
+		g.Called(hurried, v.Now)
+		for round := g.Begin(v); round.Judge(Command{Timeout: timeout, Left: timeout}) == Propose; {
+			n++
+		}
+		return n
+	}
+	require.Equal(t, entries/2, proposed(20*s, 20*s), "a third of the log")
+	require.Less(t, proposed(0, 0), 5, "without a deadline")
+	require.Less(t, proposed(20*s, 2*s), 5, "beside hurried callers")
+}
