@@ -24,6 +24,8 @@ type loadRun struct {
 	workers int // the pending calls of the import
 	// timed has the latest run of each member, whose state machine spends time.
 	timed map[*machineMember]*simhost.Member
+	// spent adds up the time of the state machines.
+	spent time.Duration
 }
 
 // loadCall is a command of a user or of a worker.
@@ -82,8 +84,10 @@ func (r *loadRun) perform() *Broken {
 		r.group.fetched = true // calls may fail
 		r.playEvents(r.step, r.performEvent)
 		r.conditions.users, r.conditions.importers = machineEvent{}, machineEvent{}
+		// A state machine in memory replays its log after a crash, which can take minutes. That time is not the library's.
+		r.spent = 0
 		for end := r.now + healSteps; r.failure == nil && !(len(r.pending) == 0 && r.atRest() && r.isIdle()); {
-			if r.step(); r.now == end {
+			if r.step(); r.now >= end+int(r.spent/stepLength) {
 				r.fail(Recovers, "timed out waiting for the cluster to end %d calls after a load%s", len(r.pending), r.describe())
 			}
 		}
@@ -128,11 +132,16 @@ func (r *loadRun) step() {
 
 // takeTime lets the state machine of a member that has just started spend time.
 func (r *loadRun) takeTime(sim *simhost.Member) {
+	takeTime := sim.TakeTime()
+	spend := func(d time.Duration) {
+		r.spent += d
+		takeTime(d)
+	}
 	switch machine := sim.Machine().(type) {
 	case *counter:
-		machine.spend = sim.TakeTime()
+		machine.spend = spend
 	case *counterOnDisk:
-		machine.spend, machine.diskTime = sim.TakeTime(), func() time.Duration { return r.commit }
+		machine.spend, machine.diskTime = spend, func() time.Duration { return r.commit }
 	}
 }
 
