@@ -50,7 +50,7 @@ func TestImportKeepsAMachineOnDiskBusy(t *testing.T) {
 	assert.GreaterOrEqual(t, inTime, int(lasts/cost)*9/10, "%v", got)
 }
 
-// All callers cancel after a second, so their commands yield to each other. A share of the Commit must not count as their work.
+// All callers cancel after a second, so their commands yield to each other. That must not make them seem dearer.
 func TestCallersThatLeaveKeepTheirWindowOnASlowDisk(t *testing.T) {
 	tier.LongWithRace(t)
 	got := workload.With(t, drawLeaving(2).run)
