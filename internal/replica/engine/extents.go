@@ -1,6 +1,10 @@
 package engine
 
 import (
+	"fmt"
+
+	"github.com/raft/raft/internal/core/hooks"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -14,6 +18,8 @@ type extents struct {
 	// told is the last extent that was sent. The next one may follow at the tick dueAt.
 	told, dueAt uint64
 	heard       map[uint64]uint64 // the most that each host has told
+	// doubts holds the hosts in whose name a greeting has heard of more than this host has, with their addresses.
+	doubts map[uint64]string
 }
 
 // due reports whether the neighbours should hear of new writes now. That happens at most once a tick.
@@ -62,8 +68,11 @@ func (e *Engine) hasCompared(id uint64) bool {
 }
 
 // awaitsAuditors reports whether this member must neither vote nor campaign yet, because it may run on an older copy
-// of its directory. That lasts until it has heard all members in its log, but at most an election timeout.
+// of its directory. That lasts until it has heard all members in its log, but at most an election timeout, unless one doubts it.
 func (g *Group) awaitsAuditors() bool {
+	if g.doubter() != 0 {
+		return true
+	}
 	e, stored := g.engine, g.applying.replayed.last
 	if e.now >= g.belonging.BeganAt()+ElectionTicks || stored == 0 || e.extents.synced == nil {
 		return false
@@ -77,6 +86,55 @@ func (g *Group) awaitsAuditors() bool {
 		}
 	}
 	return false
+}
+
+// Doubted is called when a greeting in the name of a host has heard of writes that this host lacks.
+func (e *Engine) Doubted(host uint64, address string) {
+	if e.extents.doubts == nil {
+		e.extents.doubts = map[uint64]string{}
+	}
+	e.extents.doubts[host] = address
+	for _, g := range e.order {
+		if g.leader.isSelf && g.doubter() != 0 {
+			g.wakeAll()
+			e.touch(g)
+		}
+	}
+}
+
+// doubter returns a member that says that this one runs on an older copy, or 0. Only that member's answer at a listed
+// address tells a member that has moved from a copy of the cluster. Until then, this member takes no message of Raft,
+// so no majority counts on it.
+func (g *Group) doubter() (lowest uint64) {
+	e := g.engine
+	if len(e.extents.doubts) == 0 {
+		return 0
+	}
+	for id := range e.extents.doubts {
+		if g.members.Addresses[id] != "" && !e.hasCompared(id) && (lowest == 0 || id < lowest) {
+			lowest = id
+		}
+	}
+	return lowest
+}
+
+// tickRaft ticks package raft, unless the only voter is doubted: it would lead without any message.
+func (g *Group) tickRaft() {
+	switch {
+	case g.doubter() == 0 || !g.hasOneVoter():
+		g.rn.Tick()
+	case g.leader.isSelf:
+		hooks.Of(g.rn).StepDown()
+	}
+}
+
+// explainDoubt returns the reason for which doubter holds this member back.
+func (g *Group) explainDoubt() base.Reason {
+	id := g.doubter()
+	return base.Because(base.CauseOlderCopy, fmt.Sprintf("this member may run on an older copy of its directory, so it neither votes nor "+
+		"stores entries: member %d does not answer at %s, and a process with its data at %q has heard of later writes. "+
+		"If member %[1]d has moved there, put the newer directory back, or replace this member. "+
+		"If that process is a copy, stop it, and restart this member", id, g.members.Addresses[id], g.engine.extents.doubts[id]))
 }
 
 // isOfElection reports whether a message can make its receiver vote or lead.

@@ -12,6 +12,7 @@ func (k *Kernel) newGreeter(run string) *wire.Greeter {
 	cfg := &k.cfg
 	extents := k.auditor.Extents(k.log, func(proof error) { k.Event(func(e *engine.Engine) { e.WentBack(proof) }) })
 	extents.Noticed = func(host uint64) { k.Event(func(e *engine.Engine) { e.NoticedOlder(host) }) }
+	extents.Doubted = func(host uint64, address string) { k.Event(func(e *engine.Engine) { e.Doubted(host, address) }) }
 	return &wire.Greeter{
 		Self: wire.Remote{
 			ID:       cfg.ID,

@@ -40,6 +40,9 @@ type Extents struct {
 	// Noticed is called when another host shows an older copy of its directory. That proves nothing, because the copy may
 	// run beside the real member. It may be nil.
 	Noticed func(host uint64)
+	// Doubted is called when a greeting has heard of more than this host has. Its sender is a member, which may have
+	// moved, or a copy of one. It may be nil.
+	Doubted func(host uint64, address string)
 }
 
 func (h *Greeter) began() uint64 {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/sim/simhost"
 	"github.com/raft/raft/raftlog/memfs"
 )
@@ -27,6 +28,8 @@ const (
 	auditorSteps = 25 * stepsPerTick
 	// longestMute leaves a host a second attempt to connect before it stops waiting for an auditor.
 	longestMute = 4 * stepsPerTick
+	// holdSteps is enough for several elections, in which a host that holds back must not vote.
+	holdSteps = 60 * stepsPerTick
 )
 
 // addImages gives some plans a pair of these events. Like addPrograms, it has random numbers of its own.
@@ -139,7 +142,8 @@ func (r *machineRun) sharesAllGroups(h, w *machineHost) bool {
 	return true
 }
 
-// revert starts a host from its image. It must end without a vote, and must not start again.
+// revert starts a host from its image. It must end without a vote, and must not start again. If the auditor has
+// moved since, it must hold back until the operator replaces it.
 func (r *machineRun) revert(h *machineHost, how uint64, mute int) {
 	w := r.auditorOf(h)
 	if w == nil || h.sim.Synced() == h.image.synced {
@@ -161,17 +165,38 @@ func (r *machineRun) revert(h *machineHost, how uint64, mute int) {
 	}
 	r.cut[pair] = r.now + mute
 	r.startFromImage(h)
-	r.waitUntil(func() bool { return r.watchImage(h) }, "stop a host that runs on an older copy of its disk")
+	ended := false
+	r.waitUntil(func() bool {
+		ended = r.watchImage(h)
+		return ended || h.holdsBackFor(w)
+	}, "stop a host that runs on an older copy of its disk")
+	for end := r.now + holdSteps; !ended && r.now < end && r.failure == nil; ended = r.watchImage(h) {
+		r.step()
+	}
 	r.crash(h, true, noTimeout)
-	if _, err := simhost.Open(r.machines, r.hostOptions(h)); !errors.Is(err, raft.ErrDataLoss) {
-		r.fail(OneHistory, "host %d has detected that its disk is an older copy, so each restart must fail with ErrDataLoss, but the error is %v",
-			h.id, err)
+	if ended {
+		if _, err := simhost.Open(r.machines, r.hostOptions(h)); !errors.Is(err, raft.ErrDataLoss) {
+			r.fail(OneHistory, "host %d has detected that its disk is an older copy, so each restart must fail with ErrDataLoss, but the error is %v",
+				h.id, err)
+		}
 	}
 	for _, m := range h.members {
 		m.startAt = 0
 	}
 	h.image = nil
 	r.lose(h, 1)
+}
+
+// holdsBackFor reports whether the image lacks the present address of its auditor, and all its members say that they
+// may be older copies. They cannot know more: a copy of the whole cluster would call from another address, too.
+func (h *machineHost) holdsBackFor(auditor *machineHost) bool {
+	for n, m := range h.members {
+		moved := portOf(h.image.members[n].addresses[auditor.id]) < auditor.port
+		if !moved || m.sim == nil || m.sim.Status().UnreadyCause != base.CauseOlderCopy {
+			return false
+		}
+	}
+	return true
 }
 
 func (r *machineRun) pass(steps int) {

@@ -9,6 +9,26 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "an older copy of the only voter does not lead if its auditor has moved",
+		undo:   replace("internal/replica/engine/extents.go", `case g.doubter() == 0 || !g.hasOneVoter():`, `case true:`),
+		breaks: mutants.OneHistory,
+		schedule: `seed 11032217, 3 members, snapshots after 2213 bytes, with snapshots at the end
+240 demote 1 3 175
+470 remove 2 2 171
+752 move 1 3 53
+1301 image 1 0 2
+1610 revert 1 1 11`,
+	},
+	{
+		name:   "an older copy holds back if its auditor has moved",
+		undo:   replace("internal/replica/engine/extents.go", `e.extents.doubts[host] = address`, ``),
+		breaks: mutants.Recovery,
+		schedule: `seed 9100345, 2 members, snapshots after 606 bytes, idle groups rest
+104 image 2 0 6
+171 move 2 1 4
+186 revert 2 1 13`,
+	},
+	{
 		name:   "a leader hands over if it gets no commands from one follower, and its link to the other one fails",
 		undo:   replace("internal/replica/health/leader.go", ` || v.runsApart(m)`, ``),
 		breaks: mutants.Progress,
