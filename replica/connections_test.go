@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/replica"
 )
 
@@ -53,6 +54,47 @@ type openConn struct {
 func (c openConn) Close() error {
 	c.closed()
 	return c.Conn.Close()
+}
+
+func TestConnectionsOfASurveyEndAfterIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var open openConns
+		c := newCluster(t, 3, open.counts)
+		time.Sleep(5 * time.Second)
+		before := open.Load()
+		for range 2 {
+			for range 30 {
+				require.Empty(t, c.Member(1).Survey(t.Context())[0].MustStay)
+				require.Equal(t, before+4, open.Load(), "both ends of one connection from each other member")
+				time.Sleep(time.Second)
+			}
+			time.Sleep(20 * time.Second)
+			require.Equal(t, before, open.Load())
+		}
+	})
+}
+
+// lateConn writes nothing before a time.
+type lateConn struct {
+	net.Conn
+	from time.Time
+}
+
+func (c lateConn) Write(b []byte) (int, error) {
+	time.Sleep(time.Until(c.from))
+	return c.Conn.Write(b)
+}
+
+func TestCheckBeforeAStopWaitsForSlowHandshakes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var delay atomic.Int64
+		c := newCluster(t, 3, wrapsDialed(func(conn net.Conn) net.Conn { return lateConn{conn, time.Now().Add(time.Duration(delay.Load()))} }))
+		time.Sleep(5 * time.Second)
+		delay.Store(int64(13 * tick))
+		own := c.Member(1).Survey(context.WithValue(t.Context(), engine.DiskTestKey{}, engine.AwaitDisks))[0]
+		require.Empty(t, own.MustStay)
+		require.Equal(t, 1, own.Spare)
+	})
 }
 
 func TestEveryConnectionIsClosed(t *testing.T) {

@@ -177,6 +177,25 @@ func TestSurveyOfAnIdleClusterFindsDroppedPackets(t *testing.T) {
 	})
 }
 
+// Small commands pass a link that drops large packets, unless they share a connection with the survey's large frame.
+func TestSurveyHoldsUpNoSmallCommand(t *testing.T) {
+	for _, asker := range []uint64{1, 2} {
+		runInBubble(t, fmt.Sprint("member ", asker, " asks"), func(t *testing.T) {
+			c := newWard(t, 2)
+			time.Sleep(2 * time.Second)
+			term := c.Member(2).Status().Term
+			c.DropLarge(1)
+			assert.Contains(t, c.surveyed(t, asker).MustStay, "its large packets do not arrive here")
+			for range 40 {
+				_, err := c.Member(1).Do(within(t, 50*time.Millisecond), Add{"k", 1})
+				require.NoError(t, err)
+				time.Sleep(200 * time.Millisecond)
+			}
+			assert.Equal(t, term, c.Member(2).Status().Term)
+		})
+	}
+}
+
 func TestLeaderStaysIfAllLinksAreSlow(t *testing.T) {
 	t.Parallel()
 	for _, caller := range []uint64{1, 2} {

@@ -48,6 +48,12 @@ func (g *Group) untestedVoters() (ids belonging.IDs) {
 	return ids
 }
 
+// AwaitsPadding reports whether a survey of package admin should take a second period, because a large frame is under way.
+// Its connection may be new, and the handshakes with a distant member take several round trips.
+func (s *Survey) AwaitsPadding() bool {
+	return s.Disks != TestDisks && slices.ContainsFunc(s.awaited, s.paddings.isMissing)
+}
+
 // noteLargeFrames is called at each tick. The padding of a busy voter may wait behind its commands, which prove as much.
 // Those from before the survey prove nothing.
 func (g *Group) noteLargeFrames(s *Survey) {
@@ -60,7 +66,8 @@ func (g *Group) noteLargeFrames(s *Survey) {
 
 func (g *Group) sendPadding(to, survey uint64) {
 	data, _ := json.Marshal(padding{Survey: survey, Padding: strings.Repeat(".", paddingBytes)}) // cannot fail
-	g.sendData(to, wire.FrameStatus, data)
+	buf := g.engine.out.Frames.to(wire.Route{Host: to, Lane: wire.LaneProbe})
+	*buf = wire.AppendData(*buf, g.target(), wire.FrameStatus, data)
 }
 
 // toldPadding notes that large packets of a member arrive.

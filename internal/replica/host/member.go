@@ -280,14 +280,14 @@ func (m *Member) survey(ctx context.Context, s *engine.Survey) []engine.Status {
 	s.Departure, _ = ctx.Value(engine.DepartureKey{}).(*engine.Departure)
 	s.Disks, _ = ctx.Value(engine.DiskTestKey{}).(engine.DiskTest)
 	m.worker.Event(func(e *engine.Engine) { e.BeginSurvey(m.group, s) })
-	for waits := true; waits; {
+	for first, waits := true, true; waits; first = false {
 		waits = false
 		select {
 		case <-s.Complete:
 		case <-ctx.Done():
 		case <-m.ended:
 		case <-time.After(engine.ElectionTicks * m.host.cfg.Tick):
-			waits = query(m, m.ended, func(e *engine.Engine) bool { return e.AwaitsDisks(s) })
+			waits = query(m, m.ended, func(e *engine.Engine) bool { return e.AwaitsDisks(s) || first && s.AwaitsPadding() })
 		}
 	}
 	if all := query(m, m.ended, func(e *engine.Engine) []engine.Status { return e.EndSurvey(s) }); all != nil {

@@ -65,6 +65,7 @@ func (t *Transport) startPeers(to wire.Route) *peer {
 	control.bulk = peers[wire.Route{Host: to.Host, Lane: wire.LaneBulk}]
 	t.crew.start(jobConnection, func() { control.run(ctx) })
 	t.crew.start(jobConnection, func() { control.bulk.run(ctx) })
+	t.crew.start(jobConnection, func() { peers[wire.Route{Host: to.Host, Lane: wire.LaneProbe}].runProbes(ctx, control.bulk) })
 	t.peers.Store(&peers)
 	return peers[to]
 }

@@ -44,6 +44,9 @@ func (cs *Contacts) Outgoing(to wire.Route) *Outgoing {
 // always in use.
 func (o *Outgoing) reports() bool { return o.route.Lane == wire.LaneControl }
 
+// probes reports whether this is wire.LaneProbe, whose fate says nothing about the lanes that Raft needs.
+func (o *Outgoing) probes() bool { return o.route.Lane == wire.LaneProbe }
+
 // Next returns the address for the next attempt.
 func (o *Outgoing) Next() (address string) {
 	address, o.claimed, o.runs = o.contact.next()
@@ -77,6 +80,9 @@ func (o *Outgoing) NotAccepted(address string, refusal *wire.Answer, err error) 
 }
 
 func (o *Outgoing) failed(address string, err error, remedy base.Reason) {
+	if o.probes() {
+		return
+	}
 	o.contact.change(func(a *Addresses) { a.Failed(address) })
 	if o.reports() {
 		o.contact.failed(cause{address: address, err: err, remedy: remedy})
@@ -88,7 +94,9 @@ func (o *Outgoing) failed(address string, err error, remedy base.Reason) {
 // Connected is called when the host has accepted the greeting. It may call Network.Redial at once.
 func (o *Outgoing) Connected(address string, answer *wire.Answer) {
 	c := o.contact
-	c.noteBulk("") // if this is the control lane, the bulk lane tries again at once
+	if !o.probes() {
+		c.noteBulk("") // if this is the control lane, the bulk lane tries again at once
+	}
 	there := c.cfg.Greeter.Answerer(c.id, answer)
 	there.Claimed = o.claimed
 	c.change(func(a *Addresses) { a.Worked(address) })

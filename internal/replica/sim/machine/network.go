@@ -71,11 +71,11 @@ func (r *machineRun) relocate(g *machineGroup, id uint64, down int) {
 	r.crash(h, false, down)
 }
 
-// A machineLink holds the frames on their way from one host to another, in two lanes. Each lane keeps
+// A machineLink holds the frames on their way from one host to another. Each lane keeps
 // the order of its frames.
 type machineLink struct {
 	from  *machineHost
-	lanes [2][]delivery
+	lanes [simhost.Lanes][]delivery
 }
 
 type delivery struct {
@@ -107,7 +107,7 @@ func (h *machineHost) linkFrom(from *machineHost) *machineLink {
 // may be lost.
 func (r *machineRun) breakConnections(a, b *machineHost) {
 	for _, pair := range [][2]*machineHost{{a, b}, {b, a}} {
-		pair[0].linkFrom(pair[1]).lanes = [2][]delivery{}
+		pair[0].linkFrom(pair[1]).lanes = [simhost.Lanes][]delivery{}
 		if pair[0].sim != nil && a != b {
 			pair[0].sim.Lost(pair[1].id)
 			pair[0].active = true
@@ -151,7 +151,7 @@ func (r *machineRun) deliver(h *machineHost) error {
 		for i := range link.lanes {
 			lane := &link.lanes[i]
 			for len(*lane) > 0 && (*lane)[0].due <= r.now {
-				if i == simhost.BulkLane && dropsLarge(link.from, h) {
+				if i != simhost.ControlLane && dropsLarge(link.from, h) {
 					break
 				}
 				next := (*lane)[0]

@@ -23,8 +23,8 @@ type Frames struct {
 	Bytes      []byte
 }
 
-// BulkLane is the Frames.Lane of commands.
-const BulkLane = int(wire.LaneBulk)
+// Lanes is the number of values of Frames.Lane. Only ControlLane has no large packets.
+const Lanes, ControlLane = int(wire.Lanes), int(wire.LaneControl)
 
 var (
 	errReset    = errors.New("connection reset by peer")
@@ -46,7 +46,7 @@ type network struct {
 	frame    [1]wire.Frame // the one that is being delivered
 }
 
-// peer connects to another host. Both lanes share its connection. Greetings take no time, and there is no pause
+// peer connects to another host. All lanes share its connection. Greetings take no time, and there is no pause
 // between two attempts.
 type peer struct {
 	out  *transport.Outgoing
