@@ -33,7 +33,7 @@ func usageOf(u *replica.Usage) *Usage {
 
 // askForUsage sets the Usage of hosts. All members on a host report the same, so it surveys at most one group for each host.
 func (h *handler) askForUsage(ctx context.Context, hosts []Member, groups []replica.GroupStatus) {
-	ctx, cancel := context.WithTimeout(withDiskTest(ctx, engine.SkipDisks), usageTime)
+	ctx, cancel := context.WithTimeout(withDiskTest(ctx, engine.SkipTests), usageTime)
 	defer cancel()
 	chosen := covering(groups)
 	reports := make([][]replica.Status, len(chosen))

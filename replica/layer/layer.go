@@ -61,6 +61,12 @@ func (m Member) CountTransactions(total func() (uint64, time.Duration)) {
 	m.member.Host().Transactions.Store(&total)
 }
 
+// SkipTests returns a context for a [replica.Member.Survey] that only collects the statuses. It tests no disk and no
+// link, so a slow one does not delay it. Do not rely on its Spare or MustStay.
+func SkipTests(ctx context.Context) context.Context {
+	return context.WithValue(ctx, engine.DiskTestKey{}, engine.SkipTests)
+}
+
 // AllowsDiverged reports whether a context comes from [replica.AllowDiverged]. It is for a layer whose backups have a
 // format of their own.
 func AllowsDiverged(ctx context.Context) bool { return engine.AllowsDiverged(ctx) }

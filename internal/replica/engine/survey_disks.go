@@ -24,6 +24,8 @@ const (
 	AwaitDisks
 	// SkipDisks writes nothing.
 	SkipDisks
+	// SkipTests also asks for no large frame.
+	SkipTests
 )
 
 // DiskTestKey is the key under which a context passes a DiskTest to a survey.

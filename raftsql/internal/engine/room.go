@@ -12,6 +12,7 @@ import (
 	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/replica"
+	"github.com/raft/raft/replica/layer"
 )
 
 // Each member reports its room: its own files, and what is free beside them. That changes only with the disk, or through
@@ -151,7 +152,7 @@ func (e *Engine) takeCensus(ctx context.Context) *census {
 	for _, r := range cmp.Or(e.rooms.last.Load(), &census{}).reports {
 		known[r.ID] = r.room
 	}
-	for _, s := range e.Survey(ctx) {
+	for _, s := range e.Survey(layer.SkipTests(ctx)) {
 		if u := s.Usage; u != nil && u.DiskSize > 0 {
 			known[s.ID] = cmp.Or(u.Room, min(u.DiskSize, u.DiskFree+u.LogSize+e.Outline().Size))
 		}
