@@ -2,6 +2,8 @@ package protocoltests
 
 import (
 	"context"
+	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -155,6 +157,49 @@ func TestDataLossIsReportedIfStopComesBeforeTheMark(t *testing.T) {
 		requireOwnLoss(t, node.Err())
 		require.ErrorContains(t, node.Err(), "do not restart")
 	})
+}
+
+// A loop acknowledges the write of its last Ready, which stops the member, and then its applied index.
+func TestDataLossBlamesNoCorrectAcknowledgement(t *testing.T) {
+	for applied, isWrong := range map[uint64]bool{0: false, 9: true} {
+		synctest.Test(t, func(t *testing.T) {
+			l := startMember(t, stored{log: []uint64{1, 1, 1}})
+			lines := &heldLines{}
+			logger := slog.New(slog.NewTextHandler(lines, &slog.HandlerOptions{Level: slog.LevelDebug}))
+			node, err := raft.RestartNode(&raft.Config{ID: 1, Storage: l.disk, Logger: logger})
+			require.NoError(t, err)
+			defer node.Stop()
+			require.NoError(t, node.Step(t.Context(), proofOfLoss()))
+			synctest.Wait()
+			rd := <-node.Ready()
+			l.save(rd)
+			synctest.Wait()
+
+			// The Node logs that it ignores this message. Meanwhile, the acknowledgements queue up.
+			lines.hold = make(chan struct{})
+			require.NoError(t, node.Step(t.Context(), proofOfLoss()))
+			synctest.Wait()
+			node.AckApply(applied)
+			node.AckAppend(rd.Mark)
+			node.AckApply(0)
+			close(lines.hold)
+			<-node.Done()
+			require.Equal(t, isWrong, strings.Contains(lines.text.String(), "wrong acknowledgement"), lines.text.String())
+		})
+	}
+}
+
+// heldLines collects logging output. If hold is set, each write waits until it is closed.
+type heldLines struct {
+	hold chan struct{}
+	text strings.Builder
+}
+
+func (h *heldLines) Write(p []byte) (int, error) {
+	if h.hold != nil {
+		<-h.hold
+	}
+	return h.text.Write(p)
 }
 
 // nodeAfterLoss returns a Node on the disk of l, and its last Ready, which is not saved yet.
