@@ -68,7 +68,7 @@ func (g *Gate) TakeHurry(m Machine) (_ Hurry, due bool) {
 	timeout, waited := h.own.at(m.Now), g.waited(m.Now)
 	matters := m.Pause+m.Mean >= noticeableBatch || waited >= noticeableWait
 	isNews := h.told == 0 || timeout < h.told/2 || m.Now >= h.toldAt+hurryRepeats
-	bearable := min(timeout, usualTimeout) // beyond that, the machine may hang
+	bearable := min(timeout, usualTimeout) // the others stop for this machine, so a longer lag is left to TakeLag
 	switch {
 	case timeout == 0 || !matters:
 	case bearable/4 <= waited && waited <= 2*bearable:
@@ -111,11 +111,15 @@ func (r *Round) mayFillLog(c Command) bool {
 	return c.Timeout <= usualTimeout || (competes || cannotWait) && b.Now >= h.unknownUntil
 }
 
+// hasTime reports whether a command can wait much longer than the whole queue needs.
+func (r *Round) hasTime(c Command) bool {
+	return !r.backlog.crowded && (c.Timeout == 0 || c.Left > 3*r.crowd)
+}
+
 // outrunsOthers reports whether a burst with time to spare should wait, although the own machine seems to have room.
 func (r *Round) outrunsOthers(c Command, window time.Duration) bool {
 	b := &r.backlog
-	hasTime := !b.crowded && (c.Timeout == 0 || c.Left > 3*r.crowd)
-	if !hasTime || r.hurried(c) == 0 {
+	if !r.hasTime(c) || r.hurried(c) == 0 {
 		return false
 	}
 	if unproved := b.own+b.proposed > 8*(fewCommands+b.Measured); unproved {

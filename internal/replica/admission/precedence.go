@@ -84,7 +84,7 @@ func (g *Gate) turns(commands []Command) []int {
 	turns, patient := make([]int, 0, len(commands)), byRank[Patient]
 	overtaken := g.overtaken
 	for _, i := range byRank[Pressing] {
-		if overtaken >= patientShare-1 && len(patient) > 0 {
+		if overtaken >= patientShare-1 && len(patient) > 0 && !g.catchUp.pauses() { // a command that pauses would hold up the rest
 			turns = append(turns, patient[0])
 			patient, overtaken = patient[1:], 0
 		}

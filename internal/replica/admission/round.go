@@ -26,7 +26,7 @@ func (g *Gate) Begin(v View) Round {
 		g.heldAt = v.Index
 	}
 	b := g.backlog(v)
-	open := v.Deferred == 0 && b.isWithin(trifle)
+	open := v.Deferred == 0 && !g.catchUp.pauses() && b.isWithin(trifle)
 	return Round{gate: g, backlog: b, crowd: b.timeFor(b.waiting), open: open, works: v.Works, overtaken: g.overtaken}
 }
 

@@ -13,7 +13,8 @@ import (
 //   - Most users are served if their timeout is as long as the manual advises, and the cluster is settled.
 //   - An import in a settled cluster keeps the state machines busy for most of the time.
 //
-// Besides, no command waits for a needless Commit: see simhost.Member.NeedlessCommit.
+// Besides, a member that lags catches up, whatever the load. And no command waits for a needless Commit: see
+// simhost.Member.NeedlessCommit.
 
 const (
 	// tripTime is the longest time from a proposal until the member has heard of its commit, and has stored the entry.
@@ -23,6 +24,8 @@ const (
 	mostFailedPercent, mostFailedCalls = 10, 5
 	// The manual promises no share of the capacity if Commit is slow. Up to quickCommit, it is not.
 	leastBusyPercent, quickCommit = 50, 20 * time.Millisecond
+	// A member has a minute to catch up, and catchUpFactor times the work that it lacks. An import yields a quarter of the time.
+	catchUpFactor = 6
 )
 
 // conditions are the present settings of the load.
@@ -92,6 +95,8 @@ func (c *conditions) leastTimeout(imports bool) int {
 type loadProgress struct {
 	// The cluster cannot settle before the step disturbedUntil. It has been settled since settledAt, unless that is earlier.
 	disturbedUntil, settledAt int
+	// All members must have caught up at some step before caughtUpBy.
+	caughtUpBy int
 	// imported: there has been an import, so members may have learned of its costs.
 	imported       bool
 	judged, failed int
@@ -110,12 +115,34 @@ func (r *loadRun) unsettle(steps int) {
 
 // hasSettled reports whether the calls from before the last disturbance have ended, and no member lags.
 func (r *loadRun) hasSettled() bool {
+	since := r.progress.disturbedUntil
+	return r.now >= since && (len(r.pending) == 0 || r.pending[0].sent >= since) && r.allRun() && r.lag() == 0
+}
+
+func (r *loadRun) allRun() bool {
+	return !slices.ContainsFunc(r.group.members, func(m *machineMember) bool { return m.sim == nil || m.host.powerIn >= 0 })
+}
+
+// lag returns the most entries that a member has not finished, although a client saw their effect a second ago.
+func (r *loadRun) lag() (entries uint64) {
 	const lagSteps = 100
-	since, index := r.progress.disturbedUntil, r.group.truth.highestAt(r.now-lagSteps)
-	return r.now >= since && (len(r.pending) == 0 || r.pending[0].sent >= since) &&
-		!slices.ContainsFunc(r.group.members, func(m *machineMember) bool {
-			return m.sim == nil || m.host.powerIn >= 0 || m.sim.Applied() < index
-		})
+	index := r.group.truth.highestAt(r.now - lagSteps)
+	for _, m := range r.group.members {
+		if m.sim != nil {
+			entries = max(entries, index-min(index, m.sim.Finished()))
+		}
+	}
+	return entries
+}
+
+// checkCatchUp keeps a member that lags for good from suspending the other rules.
+func (r *loadRun) checkCatchUp() {
+	p, lag := &r.progress, r.lag()
+	if lag == 0 || r.now <= p.disturbedUntil || !r.allRun() {
+		p.caughtUpBy = r.now + minuteSteps + int(catchUpFactor*time.Duration(lag)*r.meanWork/stepLength)
+	} else if r.now >= p.caughtUpBy {
+		r.failIn(r.group, simrule.Progress, "a member does not catch up under load: it still lags by %d entries", lag)
+	}
 }
 
 // noteEnd counts a call that has ended.
@@ -140,6 +167,7 @@ func (r *loadRun) checkProgress() {
 	if !p.isSettled() && r.hasSettled() {
 		p.settledAt = r.now
 	}
+	r.checkCatchUp()
 	if p.isSettled() && r.importers.other > 0 {
 		p.importSteps++
 	}

@@ -29,6 +29,20 @@ var ofLibrary = []saved{
 186 revert 2 1 13`,
 	},
 	{
+		name:   "a restarted member catches up while an import keeps all state machines busy",
+		undo:   replace("internal/replica/admission/holding.go", `, r.pausesForLag(c):`, `:`),
+		breaks: mutants.Progress,
+		schedule: `seed 9002976, 3 members, snapshots after 100283 bytes, idle groups rest
+0 work 1 104 2
+0 commits 0 1 0
+0 import 2 152 0
+0 users 3 1 99
+0 timeout 0 0 548
+3393 kill 2 2 360
+4721 kill 3 3 484
+24000 load-ends 0 0 0`,
+	},
+	{
 		name:   "a leader hands over if it gets no commands from one follower, and its link to the other one fails",
 		undo:   replace("internal/replica/health/leader.go", ` || v.runsApart(m)`, ``),
 		breaks: mutants.Progress,

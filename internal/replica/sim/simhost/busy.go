@@ -59,6 +59,9 @@ func (m *Member) noteApplied() {
 	m.given, m.applied = m.given[done:], index
 }
 
+// Finished is like Applied, but leaves out a batch whose Commit is still running.
+func (m *Member) Finished() uint64 { return max(m.runner.Pace().Index, m.runner.DiskIndex()) }
+
 // abort ends the coroutine of a process that has crashed.
 func (m *Member) abort() {
 	if c := m.running; c != nil {
