@@ -2,6 +2,7 @@ package admission
 
 import (
 	"cmp"
+	"slices"
 	"time"
 )
 
@@ -15,21 +16,25 @@ const (
 	noticeableBatch, noticeableWait = time.Millisecond, 50 * time.Millisecond
 )
 
-// shortest is the shortest of the recent timeouts.
-type shortest struct{ timeout, ends time.Duration }
+// shortest finds the shortest of the recent timeouts. It keeps longer ones that end later, because their callers are
+// still there when the more hurried ones are forgotten. Both fields grow from one element to the next.
+type shortest []recentTimeout
+
+type recentTimeout struct{ timeout, ends time.Duration }
 
 func (s *shortest) note(timeout, now time.Duration) {
-	if known := s.at(now); known == 0 || timeout <= known+known/8 {
-		*s = shortest{timeout: timeout, ends: now + hurryLasts}
-	}
+	*s = slices.DeleteFunc(*s, func(r recentTimeout) bool { return now >= r.ends || timeout <= r.timeout+r.timeout/8 })
+	*s = append(*s, recentTimeout{timeout: timeout, ends: now + hurryLasts})
 }
 
 // at returns 0 if there is none.
 func (s *shortest) at(now time.Duration) time.Duration {
-	if now >= s.ends {
-		return 0
+	for _, r := range *s {
+		if now < r.ends {
+			return r.timeout
+		}
 	}
-	return s.timeout
+	return 0
 }
 
 type hurry struct {

@@ -86,3 +86,19 @@ func TestPatientCallersWithADeadlineShareALongLog(t *testing.T) {
 	require.Less(t, proposed(0, 0), 5, "without a deadline")
 	require.Less(t, proposed(20*s, 2*s), 5, "beside hurried callers")
 }
+
+// Another member repeats its timeout only every 2 s. A bulk load must not fill the log in between.
+func TestTimeoutOutlastsAShorterOne(t *testing.T) {
+	const s = time.Second
+	var g Gate
+	g.ToldHurry(Hurry{Timeout: 300 * ms}, Machine{})
+	g.ToldHurry(Hurry{Timeout: 5 * s}, Machine{Now: 9 * s})
+	yieldsTo := func(now time.Duration) time.Duration {
+		g.Called(MostTime, now)
+		round := g.Begin(View{Machine: Machine{Now: now}})
+		return round.hurried(Command{})
+	}
+	require.Equal(t, 300*ms, yieldsTo(9*s))
+	require.Equal(t, 5*s, yieldsTo(10*s))
+	require.Zero(t, yieldsTo(19*s), "all hurried callers have gone")
+}
