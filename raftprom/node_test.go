@@ -187,6 +187,12 @@ func TestNodeThatAnErrorHasStoppedIsTroubled(t *testing.T) {
 	r := register(t, raftprom.Node("", node, raftprom.Parts{}))
 	// The leader counts on entries that this member lacks.
 	_ = node.Step(t.Context(), &raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, To: 1, Term: 5, Commit: 100})
-	require.Eventually(t, func() bool { return node.Err() != nil }, 10*time.Second, time.Millisecond)
+	for node.Err() == nil { // the last Ready has the mark of the loss
+		select {
+		case <-node.Ready():
+			node.Advance()
+		case <-node.Done():
+		}
+	}
 	assert.EqualValues(t, 1, parse(t, scrape(t, r))[`replica_troubled{member="1"}`])
 }
