@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/transport"
 	"github.com/raft/raft/replica"
 )
 
@@ -70,6 +71,16 @@ func TestConnectionsOfASurveyEndAfterIt(t *testing.T) {
 			}
 			time.Sleep(20 * time.Second)
 			require.Equal(t, before, open.Load())
+		}
+	})
+}
+
+func TestSurveyAsItsConnectionsEndRaisesNoAlarm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		for range 10 {
+			time.Sleep(2 * transport.SettledAfter)
+			require.Empty(t, c.Member(1).Survey(t.Context())[0].MustStay)
 		}
 	})
 }

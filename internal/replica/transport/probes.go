@@ -27,6 +27,9 @@ func (p *peer) runProbes(ctx context.Context, bulk *peer) {
 			err = p.use(ctx, conn)
 		}
 		p.logger.Debug("the connection for probes has ended", "err", err)
+		if errors.Is(err, errUnused) {
+			continue // a frame that has come since gets a new connection
+		}
 		select {
 		case <-p.wake: // for the frames that are taken next
 		default:
@@ -35,4 +38,15 @@ func (p *peer) runProbes(ctx context.Context, bulk *peer) {
 			bulk.send(waiting)
 		}
 	}
+}
+
+// giveUpIfUnused ends direct writes, and returns true, if no frame has come since the connection had taken so many bytes.
+func (p *peer) giveUpIfUnused(written uint64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.written.Load() != written || len(p.buf) > 0 || p.sending {
+		return false
+	}
+	p.socket, p.records = nil, nil
+	return true
 }
