@@ -9,6 +9,19 @@ import (
 // ofSimulator has the runs in which the simulator must raise no alarm. Each name says what happens.
 var ofSimulator = []saved{
 	{
+		name:   "a flaw becomes damage, and the member resumes",
+		undo:   replace("internal/replica/sim/simhost/member.go", `m.runner.Corruption() != m.observed.corruption`, `false`),
+		breaks: mutants.TableOfCalls,
+		onDisk: true,
+		schedule: `seed 12003038, 2 members, snapshots after 912 bytes, supervised, corrupt members resume, with snapshots at the end
+100 rot 0 0 0 aimed comparison 0 0 all none
+100 verify 1 0 0
+543 flaw 1 0 191
+543 rot 0 0 0 aimed apply 0 0 subject none
+725 rot 0 0 0 aimed save 0 0 subject none
+734 do 1 27 1000000`,
+	},
+	{
 		name:   "a corrupt member fetches a snapshot after all faults, and no transfer breaks any more",
 		undo:   replace("internal/replica/sim/machine/member.go", `!r.plan.trials && !r.recovering &&`, `!r.plan.trials &&`),
 		breaks: mutants.Recovery,

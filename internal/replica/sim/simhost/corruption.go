@@ -16,6 +16,7 @@ func (m *Member) ReportDamage() {
 
 // noteDamage lets the table of calls expect a repair, if the runner does.
 func (m *Member) noteDamage() {
+	m.observed.corruption = m.runner.Corruption()
 	if m.Damaged() {
 		m.observed.calls.Damage()
 		m.observed.failed = false

@@ -25,6 +25,8 @@ type observedMachine struct {
 	disk  *Disk
 	// failed: the disk has failed a call that leaves the state unusable, and no repair has begun since.
 	failed bool
+	// corruption is the last one that the table of calls was told of, or nil.
+	corruption error
 	// mayDiverge is MemberOptions.MayDiverge.
 	mayDiverge bool
 	// resumes is MemberOptions.Resumes. resumed: ResumeDamaged was called in the present run of tasks.

@@ -210,6 +210,9 @@ func (m *Member) Run(k Kind) error {
 func (m *Member) runTasks() {
 	m.mustRun, m.installs = false, false
 	damaged := m.Damaged()
+	if m.runner.Corruption() != m.observed.corruption { // the engine has begun to repair a flaw
+		m.noteDamage()
+	}
 	m.runner.Run()
 	if m.err == nil { // otherwise the runner was stopped, and has only failed the calls
 		m.noteHanded(damaged || m.Damaged() || m.observed.failed)
