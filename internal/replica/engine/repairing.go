@@ -135,7 +135,7 @@ func (e *Engine) StateCorrupt(g *Group, d *Corruption) {
 	former := g.repairing.work
 	g.repairing.work = newRepairWork(d)
 	if d.Unrestored != nil && !d.Rejected {
-		g.logAttempt(g.repairing.attempts.count, slog.LevelError, "the repair of this member's corrupt state has failed; "+
+		g.logAttempt(uint32(g.repairing.attempts.count), slog.LevelError, "the repair of this member's corrupt state has failed; "+
 			"it keeps the snapshot, and tries again: check the disk and its free space", "err", d.Cause)
 		g.repairing.work.triedWhileFull = e.full != nil
 	} else {

@@ -118,7 +118,7 @@ func (e *Engine) Assembled(g *Group, wanted, file *base.SnapshotInfo, err error)
 		return
 	}
 	w.assembler.Failed(g.snapshots.failure.retryAt)
-	g.logAttempt(g.snapshots.failure.count, slog.LevelError,
+	g.logAttempt(uint32(g.snapshots.failure.count), slog.LevelError,
 		"failed to write the restored backup to disk; this member applies no commands until a retry succeeds",
 		"index", wanted.Index, "bytes", w.assembler.Bytes(), "err", err)
 }

@@ -134,8 +134,9 @@ func (g *Group) beginSnapshot() *base.SnapshotInfo {
 	return info
 }
 
-// saveWanted takes a snapshot that holds the state, for a member that lags, or in place of one that has failed.
+// saveWanted takes a snapshot in place of one that has failed, or one with the state for a member that lags.
 func (g *Group) saveWanted() {
+	g.retryStateless()
 	s := &g.snapshots
 	again := s.failure.kind == health.NoSnapshot && !s.omitsState() && g.engine.full == nil // until one succeeds, the log grows
 	needed := s.wanted || again
@@ -254,13 +255,11 @@ func (e *Engine) Saved(g *Group, info *base.SnapshotInfo, err error) {
 	if errors.Is(err, base.ErrReplaced) {
 		return // the file of the new state takes the place of this snapshot
 	}
-	if err == nil && !info.Stateless && g.snapshots.failedSaves > 0 {
+	if err == nil && (!info.Stateless || g.snapshots.failure.stateless) && g.snapshots.failedSaves > 0 {
 		g.snapshots.failedSaves = 0
 		g.logger.Info("saving snapshots works again", "index", info.Index)
 	}
-	if !info.Stateless || err != nil {
-		g.snapshots.failure.tried(health.NoSnapshot, e.now, err)
-	}
+	g.snapshots.failure.triedToSave(info, e.now, err)
 	if err != nil {
 		g.wakeAll()
 		g.observe() // otherwise the group might rest before it has reported that

@@ -3,14 +3,18 @@ package engine
 import (
 	"context"
 	"log/slog"
+	"math"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/health"
 )
 
 // failure describes the consecutive failures to store a snapshot: an own, a received or a restored one.
 type failure struct {
 	kind  health.Signs // NoSnapshot or NoState, or 0 after a success
-	count uint32
+	count uint16
+	// stateless: only snapshots without the state have failed, so such a one ends the failure.
+	stateless bool
 	// The next attempt waits until the tick retryAt.
 	retryAt uint64
 	cause   *error // of the last attempt; a pointer keeps an idle group small
@@ -31,11 +35,34 @@ func (f *failure) tried(kind health.Signs, now uint64, err error) {
 	case err == nil:
 		f.forget()
 	default:
-		f.count++
+		f.count = min(f.count, math.MaxUint16-1) + 1
+		f.stateless = false
 		f.cause = &err
 		f.kind = kind
 		f.retryAt = now + ElectionTicks<<min(f.count, maxRetryShift)
 	}
+}
+
+// triedToSave is like tried, for an own snapshot.
+func (f *failure) triedToSave(info *base.SnapshotInfo, now uint64, err error) {
+	onlyStateless := info.Stateless && (f.kind == 0 || f.stateless)
+	if err != nil || !info.Stateless || onlyStateless {
+		f.tried(health.NoSnapshot, now, err)
+		f.stateless = onlyStateless && err != nil
+	}
+}
+
+// retryStateless takes a snapshot without the state in place of one that has failed.
+func (g *Group) retryStateless() {
+	s := &g.snapshots
+	if !s.failure.stateless || g.engine.now < s.failure.retryAt || g.engine.full != nil || g.restores.running() || s.saving {
+		return
+	}
+	if newest := s.newest(); newest != nil && newest.Index >= g.applying.index {
+		s.failure.forget() // a restore has taken its place
+		return
+	}
+	g.addSaveTask(g.beginSnapshot())
 }
 
 // logAttempt logs a line about the nth attempt in a row. Only the attempts 1, 2, 4, 8 and so on get the given level,

@@ -196,6 +196,26 @@ func TestFailedSnapshotKeepsTheGroupAwake(t *testing.T) {
 	require.True(t, m.g.health.Busy(m.engine.now))
 }
 
+// A snapshot without the state does not show that one with the state would fit.
+func TestSnapshotWithoutTheStateEndsOnlyFailuresOfItsKind(t *testing.T) {
+	stateless, whole := &base.SnapshotInfo{Stateless: true}, &base.SnapshotInfo{}
+	for name, tt := range map[string]struct {
+		failed []*base.SnapshotInfo
+		ends   bool
+	}{
+		"of its kind":       {[]*base.SnapshotInfo{stateless, stateless}, true},
+		"a whole one first": {[]*base.SnapshotInfo{whole, stateless}, false},
+		"a whole one last":  {[]*base.SnapshotInfo{stateless, whole}, false},
+	} {
+		var f failure
+		for _, info := range tt.failed {
+			f.triedToSave(info, 1, errors.New("the disk is broken"))
+		}
+		f.triedToSave(stateless, 2, nil)
+		assert.Equal(t, tt.ends, f.sign(2) == 0, name)
+	}
+}
+
 func TestSnapshotThatIsSavedLate(t *testing.T) {
 	for name, tt := range map[string]struct {
 		newest, want base.SnapshotInfo

@@ -9,6 +9,26 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "an idle member repeats a failed snapshot without the state",
+		undo:   replace("internal/replica/engine/snapshots_failure.go", `f.stateless = onlyStateless && err != nil`, ``),
+		breaks: mutants.Convergence,
+		onDisk: true,
+		schedule: `seed 12004400, 3 members, snapshots after 522 bytes, idle groups rest, with Peers, slow reads
+741 cut 2 1 231
+805 do 2 29 1000000
+877 do 2 31 1000000
+928 read 3 4 139
+1039 stall 3 4 78
+1042 add 3 1 5
+1042 flaky 1 4 1000000
+1052 do 3 37 1000000
+1136 wipe 2 5 1
+1218 kill 2 3 177
+1257 do 3 44 1000000
+1362 wipe 4 1 9
+1417 do 5 49 1000000`,
+	},
+	{
 		name:   "an older copy of the only voter does not lead if its auditor has moved",
 		undo:   replace("internal/replica/engine/extents.go", `case g.doubter() == 0 || !g.hasOneVoter():`, `case true:`),
 		breaks: mutants.OneHistory,
