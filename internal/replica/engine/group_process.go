@@ -146,6 +146,9 @@ func (g *Group) followUp() error {
 	g.reportApplied()
 	if g.usesBudget() {
 		g.publishRationed(g.share.holdBacklog(&g.node))
+		if g.share.waits && g.rest.resting { // the frame that began the rest has also committed these entries
+			g.wakeAll()
+		}
 	}
 
 	g.shed()

@@ -9,6 +9,36 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "a member does not rest while committed entries wait for the budget",
+		undo:   replace("internal/replica/engine/group_process.go", `g.share.waits && g.rest.resting`, `false`),
+		breaks: mutants.Recovery,
+		schedule: `seed 12005087, 5 members, snapshots after 1477 bytes, 4 groups, idle groups rest, beside another cluster, supervised, with snapshots at the end, verified every 247 ticks
+3090 do 1 34 7 group 4
+3111 do 5 35 1000000 group 2
+3131 break 3 5 43
+3193 do 3 37 1000000 group 3
+3209 break 2 4 374
+3220 alias 2 0 0
+3220 kill 2 0 8
+3220 do 2 39 1000000 group 1
+3243 do 3 40 1000000 group 2
+3247 do 1 41 1000000 group 4
+3270 cut 3 1 4 group 4 aimed promotion 5 13 subject leader
+3270 kill 5 11 40 group 4 aimed next 0 4 leader none
+3270 add 2 5 0 group 4
+3270 lag 3 3 498
+3433 fill 2 3 36594
+3433 name-down 2 0 306
+3452 break 2 1 9
+3452 fill 4 1 31000
+3458 do 3 55 1000000 group 4
+4366 foreign 2 6 4 group 1
+4386 foreign 4 6 97 group 4
+4402 foreign 2 6 9 group 1
+4404 do 5 79 1000000 group 1
+4409 lag 1 2 13`,
+	},
+	{
 		name:   "an idle member repeats a failed snapshot without the state",
 		undo:   replace("internal/replica/engine/snapshots_failure.go", `f.stateless = onlyStateless && err != nil`, ``),
 		breaks: mutants.Convergence,
