@@ -57,6 +57,8 @@ type caller struct {
 	since, sent, served int
 	// term is that of the group when the wait began.
 	term uint64
+	// slow: at the last step, all disks were slow.
+	slow bool
 }
 
 func (t *Test) newTrialsRun(p *machinePlan) *trialsRun {
@@ -268,6 +270,11 @@ func (r *trialsRun) call(m *machineMember, due bool) {
 			c.term = term
 		}
 		elections = min(max(int(term)-int(c.term)-1, 0), mostElections)
+	}
+	wasSlow := c.slow
+	c.slow = slices.ContainsFunc(r.lasting, func(f *lastingFault) bool { return f.kind == faultAllSlow })
+	if wasSlow && !c.slow {
+		c.since = max(c.since, r.now) // the patience for fast disks cannot cover the time that slow ones have taken
 	}
 	switch waited := r.now - max(c.since, r.changed); {
 	case !due || !calls:

@@ -9,6 +9,17 @@ import (
 // ofSimulator has the runs in which the simulator must raise no alarm. Each name says what happens.
 var ofSimulator = []saved{
 	{
+		name:   "all disks become fast again, while a command waits for a restore and an election",
+		undo:   replace("internal/replica/sim/machine/trials.go", `wasSlow && !c.slow`, `wasSlow && false`),
+		breaks: mutants.Progress,
+		onDisk: true,
+		schedule: `seed 12006872, 3 members, snapshots after 1713 bytes, with lasting faults, in rounds
+0 clients 1 0 0
+0 slow-disks 2 65 525 aimed restore 0 0 leader none
+0 stuck-disk 2 91 1000000 aimed next 0 6 leader none
+0 restore 1 10000 1000000`,
+	},
+	{
 		name:   "a flaw becomes damage, and the member resumes",
 		undo:   replace("internal/replica/sim/simhost/member.go", `m.runner.Corruption() != m.observed.corruption`, `false`),
 		breaks: mutants.TableOfCalls,
