@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/sim/simhost"
 	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/replica"
@@ -87,6 +88,26 @@ func (g *machineGroup) hasRightMajority() bool {
 	return 2*len(right) > len(g.members)
 }
 
+// lacksDonor reports whether the right members have no majority without those that wait for a snapshot, and a
+// comparison has therefore marked them all. Nothing shows that they are right, so their state must not spread.
+func (g *machineGroup) lacksDonor() bool {
+	right := 0
+	for _, m := range g.members {
+		if m.sim == nil {
+			return false
+		}
+		s := m.sim.Status()
+		if m.state.struck || s.UnreadyCause == base.CauseAwaitsSnapshot {
+			continue
+		}
+		if !slices.ContainsFunc(s.Members, func(o simhost.MemberStatus) bool { return o.ID == s.ID && o.Disputed }) {
+			return false
+		}
+		right++
+	}
+	return 2*right <= len(g.members)
+}
+
 // checkDivergence is called at each step of a running member, before it works.
 func (r *machineRun) checkDivergence(m *machineMember) {
 	g, s := m.group, &m.state
@@ -126,8 +147,8 @@ func (r *machineRun) repairDivergence() {
 		if !g.hasDiverged() {
 			continue
 		}
-		r.waitUntil(func() bool { return !g.hasRightMajority() || g.atRest() }, "catch up beside a diverged member")
-		if g.hasRightMajority() {
+		r.waitUntil(func() bool { return !g.hasRightMajority() || g.atRest() || g.lacksDonor() }, "catch up beside a diverged member")
+		if g.hasRightMajority() && g.atRest() {
 			r.checkVerdicts(g)
 		}
 		m := g.members[r.plan.noise(g.id, 67)%uint64(len(g.members))]
