@@ -62,12 +62,12 @@ var ofLibrary = []saved{
 		name:   "an older copy of the only voter does not lead if its auditor has moved",
 		undo:   replace("internal/replica/engine/extents.go", `case g.doubter() == 0 || !g.hasOneVoter():`, `case true:`),
 		breaks: mutants.OneHistory,
-		schedule: `seed 11032217, 3 members, snapshots after 2213 bytes, with snapshots at the end
-240 demote 1 3 175
-470 remove 2 2 171
-752 move 1 3 53
-1301 image 1 0 2
-1610 revert 1 1 11`,
+		onDisk: true,
+		schedule: `seed 11229882, 2 members, snapshots after 2481 bytes, idle groups rest, slow reads
+210 move 1 1 41
+221 demote 2 1 44
+433 image 2 0 6
+467 revert 2 1 4`,
 	},
 	{
 		name:   "an older copy holds back if its auditor has moved",
