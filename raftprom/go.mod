@@ -4,7 +4,7 @@ go 1.27.0
 
 require (
 	github.com/prometheus/client_golang v1.25.0 // the interface that this module implements
-	github.com/raft/raft v0.0.0-20270109032035-ea5c65e8a69d
+	github.com/raft/raft v0.0.0-20270109125908-415d0df7311a
 	github.com/stretchr/testify v1.12.1 // tests: assertions
 )
 

@@ -4,7 +4,7 @@ go 1.27.0
 
 require (
 	github.com/ncruces/go-sqlite3 v0.39.1 // SQLite without cgo
-	github.com/raft/raft v0.0.0-20270109032035-ea5c65e8a69d
+	github.com/raft/raft v0.0.0-20270109125908-415d0df7311a
 	github.com/stretchr/testify v1.12.1 // tests: assertions
 )
 
