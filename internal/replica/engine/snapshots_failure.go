@@ -58,6 +58,9 @@ func (g *Group) retryStateless() {
 	if !s.failure.stateless || g.engine.now < s.failure.retryAt || g.engine.full != nil || g.restores.running() || s.saving {
 		return
 	}
+	if s.missing {
+		return // saveMissing tries again, and the failure keeps commands out meanwhile
+	}
 	if newest := s.newest(); newest != nil && newest.Index >= g.applying.index {
 		s.failure.forget() // a restore has taken its place
 		return

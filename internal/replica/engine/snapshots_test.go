@@ -216,6 +216,26 @@ func TestSnapshotWithoutTheStateEndsOnlyFailuresOfItsKind(t *testing.T) {
 	}
 }
 
+// The replacement of a deleted file has the index of the newest snapshot. Commands stay refused until it is written.
+func TestFailedReplacementOfAMissingSnapshotIsNotForgotten(t *testing.T) {
+	m := newEngineMember(t)
+	m.append(3)
+	s := &m.g.snapshots
+	s.persistent, s.missing, s.kept = true, true, []*base.SnapshotInfo{{Index: 3, Stateless: true}}
+	m.saveErr = errors.New("the disk is broken")
+	for range 200 {
+		m.in.Ticked = true
+		m.step()
+		if m.attempts > 0 {
+			require.Error(t, s.staysMissing())
+		}
+		m.runSlow()
+		m.step()
+	}
+	require.Greater(t, m.attempts, 1)
+	require.Less(t, m.attempts, 6)
+}
+
 func TestSnapshotThatIsSavedLate(t *testing.T) {
 	for name, tt := range map[string]struct {
 		newest, want base.SnapshotInfo
