@@ -166,7 +166,9 @@ func (g *Group) receivedSnapshot(meta *raftpb.SnapshotMetadata) (*base.SnapshotI
 // files are useless.
 func (s *snapshots) keepInstalled(n *node, info *base.SnapshotInfo) {
 	s.logged = 0
-	s.received = nil
+	if s.received != nil && s.received.Index <= info.Index { // package raft may already have accepted a newer one
+		s.received = nil
+	}
 	s.stateAt = 0
 	s.missing = false
 	s.kept = []*base.SnapshotInfo{info}

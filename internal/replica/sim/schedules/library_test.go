@@ -9,6 +9,28 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "a second snapshot arrives before the first one is installed",
+		undo:   replace("internal/replica/engine/snapshots_transfer.go", `s.received != nil && s.received.Index <= info.Index`, `true`),
+		breaks: mutants.Recovery,
+		onDisk: true,
+		schedule: `seed 12016562, 3 members, snapshots after 656 bytes, with snapshots at the end, corrupt members take 46 bytes, verified every 39 ticks
+0 flaky 1 1 42
+116 add 2 4 2
+146 do 2 2 1000000
+203 do 3 4 1000000
+233 fail 1 1 966
+233 rot 1 0 28
+442 lead 2 4 1
+444 submit 2 10192 1000000
+622 power 1 16 13
+649 submit 3 10320 1000000
+650 lead 3 2 1
+684 submit 2 10368 1000000
+684 submit 2 10376 1000000
+709 spoil 2 0 13
+1145 rot 3 0 41`,
+	},
+	{
 		name:   "a member does not rest while committed entries wait for the budget",
 		undo:   replace("internal/replica/engine/group_process.go", `g.share.waits && g.rest.resting`, `false`),
 		breaks: mutants.Recovery,
