@@ -23,6 +23,8 @@ const (
 	stallTicks = 2 * stuckTicks
 	// HangTicks is the time after which a write or a read counts as hanging, however slow all disks are.
 	HangTicks = 5 * SilentTicks
+	// steadyTicks is the time in which a majority must answer a command. A link that fails sooner is of no use to it.
+	steadyTicks = HangTicks
 	// isolatedTicks is how long a leader that has stepped down stays unfit. As a follower, it may not meet its fault.
 	isolatedTicks = 2 * HangTicks
 	// snapshotTicks is how long a snapshot may write nothing. A database may first copy itself.

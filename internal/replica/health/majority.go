@@ -26,13 +26,14 @@ const (
 // Guard judges a change after which these are the voters. Only a leader may ask.
 func (s *State) Guard(v *View, voters []uint64) Verdict {
 	// If too many members are unfit already, a change may be the cure. Then it is enough that they can store it.
-	cure := v.margin(func(m *Member) bool { return !s.Signs(v, m).Unfit() }) < 0
+	fit := func(m *Member) bool { return !s.Signs(v, m).Unfit() && !m.Host.flaps(v.Now) }
+	cure := v.margin(fit) < 0
 	works := func(m *Member) bool {
 		signs := s.Signs(v, m)
 		stores := signs.Has(Full) || !signs.Has(Hanging|NoState|Fetching|NotStoring)
 		// A group that wakes takes all members on running hosts as heard, even those that have stopped.
 		heard := m.ID == v.Self || m.Heard && (m.HeardAt > v.ListensSince || v.ListensSince == v.LeaderSince)
-		return heard && !m.FailedTest && (!signs.Unfit() || cure && stores)
+		return heard && !m.FailedTest && (fit(m) || cure && stores)
 	}
 	advances := func(m *Member) bool {
 		stored := &s.of(m.ID).stored
@@ -41,7 +42,7 @@ func (s *State) Guard(v *View, voters []uint64) Verdict {
 	}
 	// One lost packet can delay an answer. A refusal waits until the status names the member.
 	mayWork := func(m *Member) bool {
-		return works(m) || !s.Signs(v, m).Unfit() && !m.FailedTest && v.Now < max(m.HeardAt, v.ListensSince)+SilentTicks
+		return works(m) || fit(m) && !m.FailedTest && v.Now < max(m.HeardAt, v.ListensSince)+SilentTicks
 	}
 	switch {
 	case v.keepsMajority(voters, advances):
@@ -300,7 +301,7 @@ func (s *State) explainShortage(v *View, voters []uint64, margin int, inTeam fun
 		case !v.votes(id):
 			why += fmt.Sprintf("; member %s: it is being promoted, demoted or removed", name(id))
 		case s.obstacle(v, m) == "":
-			why += fmt.Sprintf("; member %s: it has no connection with some of the other members", name(id))
+			why += fmt.Sprintf("; member %s: it has no steady connection with some of the other members", name(id))
 		default:
 			why += fmt.Sprintf("; member %s: %s", name(id), s.obstacle(v, m))
 		}

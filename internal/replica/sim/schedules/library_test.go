@@ -9,6 +9,16 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "Spare counts no voter whose links fail again and again",
+		undo:   replace("internal/replica/health/host.go", `return now < h.flapsUntil`, `return false`),
+		breaks: mutants.TrueStatus,
+		onDisk: true,
+		schedule: `seed 12015132, 5 members, snapshots after 1212 bytes, 2 groups, with lasting faults
+3 flap 4 92 1000000 group 2
+4 slow-disks 0 44 1000000 group 2
+5 try-spare 3 25 1000000 group 2`,
+	},
+	{
 		name:   "a second snapshot arrives before the first one is installed",
 		undo:   replace("internal/replica/engine/snapshots_transfer.go", `s.received != nil && s.received.Index <= info.Index`, `true`),
 		breaks: mutants.Recovery,
