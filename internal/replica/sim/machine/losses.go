@@ -63,8 +63,7 @@ func (r *machineRun) lose(h *machineHost, down int) {
 	for _, m := range h.members {
 		noise := r.plan.noise(h.id, m.group.id, 14)
 		l := &loss{begun: m.begun, alone: m.founder && len(m.group.founders) == 1 && noise%3 > 0, givenUp: m.gone || m.removed}
-		l.keptMachine = r.persistent && noise/3%3 == 0 && m.sim != nil && m.sim.Applied() > 0 && m.sim.Jobs(simhost.Apply) == 0
-		l.keptMachine = l.keptMachine && !m.sim.Damaged() // after the Commit(0) of a repair, a database counts as empty
+		l.keptMachine = r.persistent && noise/3%3 == 0 && m.sim != nil && m.sim.Committed() > 0 && m.sim.Jobs(simhost.Apply) == 0
 		if m.sim != nil {
 			m.group.truth.ended(m, replica.ErrUnknownOutcome)
 			m.close()

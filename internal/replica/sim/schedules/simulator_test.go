@@ -9,6 +9,18 @@ import (
 // ofSimulator has the runs in which the simulator must raise no alarm. Each name says what happens.
 var ofSimulator = []saved{
 	{
+		name:   "a state machine is empty after the Commit(0) of a restore that fails",
+		undo:   replace("internal/replica/sim/machine/losses.go", `m.sim.Committed() > 0`, `m.sim.Applied() > 0`),
+		breaks: mutants.OneHistory,
+		onDisk: true,
+		schedule: `seed 12017290, 3 members, snapshots after 1429 bytes, 3 groups, beside another cluster, corrupt members take 121 bytes
+674 renew 1 5 94 group 3
+730 spoil 3 0 23 group 3
+743 restore 1 10736 1000000 group 3
+1060 fail 1 3 520 group 3
+1220 wipe 1 0 17`,
+	},
+	{
 		name:   "only a restore serves a member that needs a snapshot, while the others are tied",
 		undo:   replace("internal/replica/sim/machine/divergence.go", `return 2*right <= len(g.members)`, `return right < 0`),
 		breaks: mutants.Recovery,

@@ -220,6 +220,9 @@ func (m *observedMachine) perform(job *tidyJob) {
 	m.job = nil
 }
 
+// Committed returns what a new instance of a persistent machine would report as applied. It is 0 after Commit(0).
+func (m *Member) Committed() uint64 { return m.observed.committed }
+
 // See calls f with the user's state machine, as a read does.
 func (m *Member) See(f func(machine any)) {
 	m.observed.calls.Begin(calltable.Read)
