@@ -159,6 +159,25 @@ func (c *Comparison) count(v View, r *round, ids []uint64) (t tally) {
 	return t
 }
 
+// EndDispute turns the disputes into a tie if all voters without a mark need a snapshot. They can never decide: no
+// marked member sends its state, and a copy would prove nothing. It reports whether a finding has changed.
+func (c *Comparison) EndDispute(v View, needsSnapshot func(id uint64) bool) (ended bool) {
+	unmarked := without(v.voters(), func(id uint64) bool { return c.findings[id].Mark == Diverged || slices.Contains(c.older, id) })
+	if len(unmarked) == 0 || len(without(unmarked, needsSnapshot)) > 0 {
+		return false
+	}
+	for _, m := range v.Members {
+		if f := c.findings[m.ID]; f.Disputed() {
+			f.Verdict, ended = Tied, true
+			c.note(v, m.ID, f)
+		}
+	}
+	if ended {
+		c.tellAll(v)
+	}
+	return ended
+}
+
 func without(ids []uint64, drop func(id uint64) bool) []uint64 {
 	return slices.DeleteFunc(slices.Clone(ids), drop)
 }

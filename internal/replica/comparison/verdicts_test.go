@@ -3,6 +3,7 @@ package comparison
 import (
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -77,6 +78,38 @@ func TestVerdicts(t *testing.T) {
 				f.round(t, wire.MarkDigests, digests(strings.TrimRight(states, "-"))...)
 			}
 			assert.Equal(t, tt.want, f.verdicts())
+		})
+	}
+}
+
+func TestDisputeEndsInATieIfOnlyACopyCouldDecideIt(t *testing.T) {
+	for name, tt := range map[string]struct {
+		rounds, want string
+		needSnapshot []uint64
+		older        uint64
+	}{
+		"the third one needs a snapshot":    {rounds: "ab-", needSnapshot: []uint64{3}, want: "TT="},
+		"it is down, or catches up":         {rounds: "ab-", want: "??="},
+		"one of two others may yet answer":  {rounds: "abc--", needSnapshot: []uint64{4}, want: "???=="},
+		"unless it is an older copy":        {rounds: "abc--", needSnapshot: []uint64{4}, older: 5, want: "TTT=="},
+		"a plurality can send the snapshot": {rounds: "aab--", needSnapshot: []uint64{4, 5}, want: "==?=="},
+		"so can the good one":               {rounds: "aab a-b", needSnapshot: []uint64{2}, want: "==X"},
+		"an earlier verdict stays":          {rounds: "aaaab aa--b ac--b", needSnapshot: []uint64{3, 4}, want: "TT==X"},
+		"all wait for a further round":      {rounds: "ab- a-c", want: "???"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			rounds := strings.Fields(tt.rounds)
+			f := newFirst(len(rounds[0]))
+			if tt.older != 0 {
+				f.NoteOlder(f.view, tt.older)
+			}
+			for _, states := range rounds {
+				f.round(t, wire.MarkDigests, digests(strings.TrimRight(states, "-"))...)
+			}
+			ended := f.EndDispute(f.view, func(id uint64) bool { return slices.Contains(tt.needSnapshot, id) })
+			out, isTied := f.Advance(f.view), strings.Contains(tt.want, "T")
+			assert.Equal(t, tt.want, f.verdicts())
+			assert.Equal(t, []bool{isTied, isTied, isTied}, []bool{ended, out.Store, len(out.Messages) == len(rounds[0])-1})
 		})
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/raft/raft/internal/replica/comparison"
+	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -100,6 +101,24 @@ func (g *Group) remind(m *raftpb.Message) {
 // isMarked reports whether the state of a member may be wrong. Its snapshot must replace no other state: that may be the
 // last good one, and the copy would then outvote the rest.
 func (v *verifying) isMarked(id uint64) bool { return v.finding(id).Mark == comparison.Diverged }
+
+// endDispute lets a marked leader find out that no voter can settle a dispute. The wrong state would otherwise answer for ever.
+func (g *Group) endDispute() {
+	v := &g.verifying
+	if !g.leader.isSelf || !v.isMarked(g.engine.self) {
+		return
+	}
+	facts := g.facts()
+	needsSnapshot := func(id uint64) bool {
+		m := facts.Member(id)
+		return m != nil && m.Heard && m.NeedsSnapshot && g.health.Signs(facts, m).Has(health.Fetching)
+	}
+	if v.work.EndDispute(v.view(&g.node), needsSnapshot) {
+		g.logger.Error("members have diverged, and the voters that could tell which state is right need a snapshot of one of them, " +
+			"so all refuse calls: back up each member, and restore the correct backup")
+		v.advance(&g.node, g.promote)
+	}
+}
 
 var errMarkedSender = errors.New("replica: the sender of the snapshot may have diverged")
 

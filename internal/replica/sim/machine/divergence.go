@@ -15,7 +15,7 @@ import (
 //
 //   - Once a member has said that it has diverged, it gives no answer from that state, even after a restart.
 //   - If a majority has one state, a comparison of all members makes each of the others say so.
-//   - The members of that majority go on serving.
+//   - The members of that majority go on serving. If it needs a member that lacks a snapshot, all refuse instead.
 //   - The restore of a backup ends all that.
 
 // The state of member M diverges. Members with the same X get the same wrong state.
@@ -88,24 +88,27 @@ func (g *machineGroup) hasRightMajority() bool {
 	return 2*len(right) > len(g.members)
 }
 
-// lacksDonor reports whether the right members have no majority without those that wait for a snapshot, and a
-// comparison has therefore marked them all. Nothing shows that they are right, so their state must not spread.
-func (g *machineGroup) lacksDonor() bool {
-	right := 0
-	for _, m := range g.members {
-		if m.sim == nil {
-			return false
-		}
-		s := m.sim.Status()
-		if m.state.struck || s.UnreadyCause == base.CauseAwaitsSnapshot {
-			continue
-		}
-		if !slices.ContainsFunc(s.Members, func(o simhost.MemberStatus) bool { return o.ID == s.ID && o.Disputed }) {
-			return false
-		}
-		right++
+// noteTie sets g.tied once a marked leader has compacted entries that running members lack, and the other right members
+// are no majority. Nothing can show then that they are right.
+func (g *machineGroup) noteTie(leader *machineMember) {
+	if g.tied || leader.sim.View().Leads.Term == 0 {
+		return
 	}
-	return 2*right <= len(g.members)
+	s, right := leader.sim.Status(), 0
+	for _, m := range g.members {
+		if needsSnapshot := m.sim != nil && m.sim.Status().Committed+1 < s.FirstIndex; !m.state.struck && !needsSnapshot {
+			right++
+		}
+	}
+	isMarked := slices.ContainsFunc(s.Members, func(m simhost.MemberStatus) bool { return m.ID == s.ID && (m.Disputed || m.Diverged) })
+	g.tied = isMarked && 2*right <= len(g.members)
+}
+
+// allRefuse reports whether each member says that it has diverged, or waits for a snapshot.
+func (g *machineGroup) allRefuse() bool {
+	return !slices.ContainsFunc(g.members, func(m *machineMember) bool {
+		return m.sim == nil || !m.sim.SaysDiverged() && m.sim.Status().UnreadyCause != base.CauseAwaitsSnapshot
+	})
 }
 
 // checkDivergence is called at each step of a running member, before it works.
@@ -124,8 +127,9 @@ func (r *machineRun) checkDivergence(m *machineMember) {
 		}
 	}
 	s.replaced = s.replaced || s.disk.Taint == 0 || m.sim.Restores() > s.restores
+	g.noteTie(m)
 	switch {
-	case !s.struck && m.sim.SaysDiverged():
+	case !s.struck && !g.tied && m.sim.SaysDiverged():
 		r.fail(simrule.NoFalseAlarm, "%v says that it has diverged, although it has the state of the majority", m)
 	case !s.struck || s.replaced:
 	case s.saidFor > 0 && m.sim.Answers() > s.answers:
@@ -147,7 +151,8 @@ func (r *machineRun) repairDivergence() {
 		if !g.hasDiverged() {
 			continue
 		}
-		r.waitUntil(func() bool { return !g.hasRightMajority() || g.atRest() || g.lacksDonor() }, "catch up beside a diverged member")
+		r.waitUntil(func() bool { return !g.hasRightMajority() || g.atRest() || g.tied && g.allRefuse() },
+			"catch up beside a diverged member, or refuse all calls if no majority can agree")
 		if g.hasRightMajority() && g.atRest() {
 			r.checkVerdicts(g)
 		}
@@ -166,6 +171,7 @@ func (r *machineRun) repairDivergence() {
 		for _, m := range g.members {
 			m.state.divergence = divergence{}
 		}
+		g.tied = false
 	}
 }
 

@@ -18,6 +18,7 @@ type machineGroup struct {
 	members  []*machineMember // in the order in which they joined
 	truth    machineTruth
 	fetched  bool // a member has received a snapshot, or was hit by rot
+	tied     bool // all members may refuse calls (noteTie)
 	// cutAt is the highest index up to which a damaged member may have cut its log.
 	cutAt uint64
 	// givenUp: the group was still stranded after the faults.

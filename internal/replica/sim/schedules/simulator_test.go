@@ -21,48 +21,6 @@ var ofSimulator = []saved{
 1220 wipe 1 0 17`,
 	},
 	{
-		name:   "only a restore serves a member that needs a snapshot, while the others are tied",
-		undo:   replace("internal/replica/sim/machine/divergence.go", `return 2*right <= len(g.members)`, `return right < 0`),
-		breaks: mutants.Recovery,
-		schedule: `seed 12006819, 5 members, snapshots after 1125 bytes, from an earlier version, slow reads
-0 flaky 2 16 130
-0 flaky 4 16 42
-39 power 5 6 30
-43 do 1 4 1000000
-43 flaky 5 16 1000000
-54 fill 3 5 43631
-71 fill 2 1 3702
-81 read 4 5 62
-81 read 4 5 446
-91 fill 5 1 26247
-128 restore 5 10088 1000000
-128 stale 1 2 10
-128 diverge 4 1 0
-139 submit 3 10104 56
-140 break 3 3 1
-151 submit 3 10112 20
-151 fill 2 1 23953
-152 hang 2 1 110
-152 hang 2 4 2
-161 do 1 15 1000000
-161 diverge 1 1 0
-173 do 5 16 1000000
-202 verify 2 0 0
-203 stale 4 489 500
-229 do 1 710 500
-232 read 1 698 500
-236 restore 4 10216 57
-236 do 3 22 1000000
-245 submit 5 10232 1000000
-247 lead 5 5 1
-382 do 4 38 1000000
-382 flaky 4 16 1000000
-421 do 5 42 1000000
-422 power 1 2 250
-494 read 2 3 51
-494 flaky 3 1 19`,
-	},
-	{
 		name:   "all disks become fast again, while a command waits for a restore and an election",
 		undo:   replace("internal/replica/sim/machine/trials.go", `wasSlow && !c.slow`, `wasSlow && false`),
 		breaks: mutants.Progress,
