@@ -91,7 +91,7 @@ func (g *machineGroup) hasRightMajority() bool {
 // noteTie sets g.tied once a marked leader has compacted entries that running members lack, and the other right members
 // are no majority. Nothing can show then that they are right.
 func (g *machineGroup) noteTie(leader *machineMember) {
-	if g.tied || leader.sim.View().Leads.Term == 0 {
+	if v := leader.sim.View(); g.tied || !v.Diverged || v.Lead != leader.host.id || leader.host.run.now%stepsPerTick != 0 {
 		return
 	}
 	s, right := leader.sim.Status(), 0

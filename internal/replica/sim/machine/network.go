@@ -141,7 +141,6 @@ func (r *machineRun) send(h *machineHost, frames []simhost.Frames) {
 		if n := len(*lane); n > 0 {
 			due = max(due, (*lane)[n-1].due)
 		}
-		f.Bytes = slices.Clone(f.Bytes)
 		*lane = append(*lane, delivery{due: due, Frames: f})
 	}
 }
