@@ -177,7 +177,8 @@ func (s *State) Spare(v *View) int {
 		return min(margin, 0)
 	}
 	team := v.team(func(m *Member) bool {
-		passedSurvey := !m.Untested && (m.Answer == nil || !m.Answer.DropsLarge)
+		answered := m.Answer != nil && !m.Answer.DropsLarge
+		passedSurvey := !m.Untested && (!v.Surveyed || m.ID == v.Self || answered)
 		return !s.Signs(v, m).Has(unfit|Unanswered) && passedSurvey && !m.Joining && !m.Host.Departs()
 	})
 	return max(0, v.margin(func(m *Member) bool { return slices.Contains(team, m) }))

@@ -9,6 +9,15 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "Spare of a survey counts no voter whose answer is lost",
+		undo:   replace("internal/replica/health/majority.go", `m.Answer != nil && !m.Answer.DropsLarge`, `m.Answer == nil || !m.Answer.DropsLarge`),
+		breaks: mutants.TrueStatus,
+		onDisk: true,
+		schedule: `seed 15200492, 5 members, snapshots after 985 bytes, with lasting faults
+0 large-out 1 33 1000000
+2 try-spare 3 93 1000000`,
+	},
+	{
 		name:   "all refuse if the voter that could end a dispute needs a snapshot",
 		undo:   replace("internal/replica/comparison/judging.go", `if len(unmarked) == 0 ||`, `if len(unmarked) >= 0 ||`),
 		breaks: mutants.Recovery,
