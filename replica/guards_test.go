@@ -99,6 +99,38 @@ func TestMembershipChangeTestsTheVotersOfAnIdleCluster(t *testing.T) {
 	}
 }
 
+// Member 3 is away twice within a few seconds.
+func TestRestartsAreNoFailuresOfALink(t *testing.T) {
+	twice := func(t *testing.T, leave, comeBack func(*cluster)) *cluster {
+		c := newCluster(t, 3)
+		require.NoError(t, c.Member(1).Lead(t.Context(), 1))
+		time.Sleep(10 * time.Second)
+		for range 2 {
+			leave(c)
+			time.Sleep(25 * tick)
+			comeBack(c)
+			time.Sleep(25 * tick)
+		}
+		return c
+	}
+	runInBubble(t, "it restarts", func(t *testing.T) {
+		c := twice(t, func(c *cluster) { c.Kill(3) }, func(c *cluster) { c.Start(3) })
+		own := c.Member(1).Survey(t.Context())[0]
+		assert.Empty(t, own.MustStay)
+		assert.Equal(t, 1, own.Spare)
+		require.NoError(t, c.Member(1).Remove(within(t, time.Minute), 2))
+		delete(c.running, 2)
+	})
+	runInBubble(t, "its links fail", func(t *testing.T) {
+		c := twice(t, func(c *cluster) { c.CutOff(3) }, func(c *cluster) { c.Heal() })
+		assert.Contains(t, c.Member(1).Survey(t.Context())[0].MustStay, "no steady connection")
+		require.ErrorContains(t, c.Member(1).Remove(within(t, time.Minute), 2), "majority")
+		time.Sleep(5 * time.Second)
+		require.NoError(t, c.Member(1).Remove(within(t, time.Minute), 2))
+		delete(c.running, 2)
+	})
+}
+
 // The leader tests other voters for each of the two changes.
 func TestMembershipChangesAtTheSameTimeBothEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
