@@ -30,21 +30,24 @@ func withDiskTest(ctx context.Context, test engine.DiskTest) context.Context {
 func look(ctx context.Context, m replica.AnyMember) *view {
 	ctx, cancel := context.WithTimeout(withDiskTest(ctx, engine.SkipDisks), surveyTime)
 	defer cancel()
-	var earlier []replica.Status
+	earlier := &view{}
 	for {
 		reports := m.Survey(ctx)
 		own := ownReport(reports, m.Status())
-		for _, r := range earlier {
+		for _, r := range earlier.reports {
 			if known, is := roster(own.Members).byID(r.ID); is && seemsWell(known) && reportOf(reports, r.ID) == nil {
 				reports = append(reports, r)
 			}
 		}
 		v := newView(own, reports)
+		if ctx.Err() != nil && len(v.reports) <= len(earlier.reports) {
+			return earlier // this survey was cut short, so its Spare and MustStay take the pending answers for lost
+		}
 		unsettled := v.awaitsAnswer() || v.electing() || v.connecting() || v.arriving() || v.comparing()
 		if !unsettled || notify.Sleep(ctx, surveyPause) != nil {
 			return v
 		}
-		earlier = reports
+		earlier = v
 	}
 }
 
