@@ -36,6 +36,9 @@ func (r *machineRun) checkVersion(m *machineMember, settled bool) {
 
 // checkVersions checks that all members know the lowest version after the faults.
 func (r *machineRun) checkVersions() {
+	flaky := r.flaky
+	r.flaky = nil // a host learns no version before it has stored the directory id
+	defer func() { r.flaky = flaky }()
 	settled := r.now + 15*stepsPerTick
 	r.waitUntil(func() bool { return r.now >= settled && r.atRest() }, "stay caught up without faults")
 	for _, g := range r.running() {

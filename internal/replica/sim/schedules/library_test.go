@@ -9,6 +9,47 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "a resting group repeats the failed save of a directory id",
+		undo:   replace("internal/replica/engine/remotes.go", `e.remotes.unsaved.Add(id)`, `continue`),
+		breaks: mutants.TrueStatus,
+		schedule: `seed 12023981, 5 members, snapshots after 2922 bytes, 3 groups, idle groups rest, with snapshots at the end
+108 renew 1 4 71 group 2
+108 flaky 4 4 1000000
+109 stale 1 2 434 group 1
+131 joiners 1 5 3 group 2
+131 do 2 9 1000000 group 3
+138 leading 2 3 73 group 1
+138 replace 2 3 5 group 1
+141 image 3 0 2
+141 do 1 11 1000000 group 2
+141 flaky 3 4 1000000
+471 fill 2 2 43733
+484 do 1 15 1000000 group 1
+502 do 1 20 1000000 group 2
+503 fill 5 7 49251
+505 replace 4 6 2 group 3
+516 read 4 4 3 group 2
+926 read 3 6 2 group 3
+928 fill 1 6 16471
+933 decide 1 10264 1000000 group 1
+933 fill 1 1 50676
+940 leading 1 1 298 group 2
+964 read 6 5 1 group 3
+967 decide 1 10392 1000000 group 2
+967 slow 1 7 168
+970 lead 1 2 80 group 2
+972 lead 1 1 88 group 1
+979 leading 4 3 27 group 2
+983 do 4 46 1000000 group 1
+988 decide 3 10472 1000000 group 1
+1454 fill 3 3 31865
+1457 replace 3 5 4 group 2
+1462 replace 4 7 4 group 1
+1464 slow 5 5 77
+1464 flaky 4 16 1000000
+1899 lead 4 1 206 group 2`,
+	},
+	{
 		name:   "Spare of a survey counts no voter whose answer is lost",
 		undo:   replace("internal/replica/health/majority.go", `m.Answer != nil && !m.Answer.DropsLarge`, `m.Answer == nil || !m.Answer.DropsLarge`),
 		breaks: mutants.TrueStatus,
