@@ -287,12 +287,12 @@ const needsThird = "If either voter stops, the cluster cannot commit commands: a
 const bothCauses = "Either Apply is nondeterministic, or equal states produce different snapshot bytes because of map order, " +
 	"compression, database page layout or mixed versions. To find out which, implement replica.Digester on all members."
 
-// noStatePrevails reports whether all voters that answer have diverged. A comparison without a majority marks them all.
+// noStatePrevails reports whether all voters that answer with a state have diverged. A comparison without a majority marks them all.
 func noStatePrevails(members []Member) bool {
 	isDivergedVoter := func(m Member) bool { return m.State == StateDiverged && m.Role != RoleNonVoter }
 	isSoundVoter := func(m Member) bool {
 		votes := m.Role == RoleLeader || m.Role == RoleFollower
-		return votes && m.State != StateDiverged && m.State != StateSilent
+		return votes && m.State != StateDiverged && m.State != StateSilent && m.Cause != base.CauseAwaitsSnapshot
 	}
 	return slices.ContainsFunc(members, isDivergedVoter) && !slices.ContainsFunc(members, isSoundVoter)
 }

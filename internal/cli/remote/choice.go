@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/cli"
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/replica/admin"
 )
 
@@ -44,7 +45,7 @@ func (a *Answer) rank() int {
 		return rankFailed
 	case len(a.Members) == 0:
 		return rankOutside
-	case a.Leader == 0 && a.Totals == nil:
+	case a.Leader == 0 && a.Totals == nil, a.waitsInVain():
 		return rankLeaderless
 	case a.Differs():
 		return rankDiffers
@@ -54,6 +55,12 @@ func (a *Answer) rank() int {
 		return rankTroubled
 	}
 	return rankReady
+}
+
+// waitsInVain reports whether the member needs a snapshot of a diverged leader, which sends none.
+func (a *Answer) waitsInVain() bool {
+	isDivergedLeader := func(m admin.Member) bool { return m.ID == a.Leader && m.State == admin.StateDiverged }
+	return a.Own().Cause == base.CauseAwaitsSnapshot && slices.ContainsFunc(a.Members, isDivergedLeader)
 }
 
 // Differs reports whether the member that has answered may have another state than the others.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/replica/admin"
 )
 
@@ -15,6 +16,19 @@ func TestReadyMembersArePreferred(t *testing.T) {
 		chosen, err := best(answers)
 		require.NoError(t, err)
 		require.Equal(t, state, chosen.Own().State)
+	}
+}
+
+func TestMemberThatWillGetNoSnapshotComesLast(t *testing.T) {
+	for leader, want := range map[admin.ID]admin.ID{2: 2, 3: 1} {
+		members := []admin.Member{
+			{ID: 1, State: admin.StateUnfit, Cause: base.CauseAwaitsSnapshot}, {ID: 2, State: admin.StateDiverged}, {ID: 3, State: admin.StateUp},
+		}
+		chosen, err := best([]*Answer{
+			{Status: admin.Status{Asked: 1, Leader: leader, Members: members}}, {Status: admin.Status{Asked: 2, Leader: leader, Members: members}},
+		})
+		require.NoError(t, err)
+		require.Equal(t, want, chosen.Asked)
 	}
 }
 

@@ -115,7 +115,7 @@ func (g *Group) endDispute() {
 	}
 	if v.work.EndDispute(v.view(&g.node), needsSnapshot) {
 		g.logger.Error("members have diverged, and the voters that could tell which state is right need a snapshot of one of them, " +
-			"so all refuse calls: back up each member, and restore the correct backup")
+			"so all refuse calls: back up those that differ, and restore the correct backup")
 		v.advance(&g.node, g.promote)
 	}
 }
