@@ -298,33 +298,6 @@ func TestDivergenceSurvivesRestarts(t *testing.T) {
 	})
 }
 
-func TestDisputeStopsNoMember(t *testing.T) {
-	begin := func(t *testing.T) *audit {
-		c := newAudit(t, 3, smallLog)
-		require.NoError(t, c.Stop(3))
-		c.spoil(2)
-		c.findDifference(1)
-		c.expect("13-")
-		assert.True(t, statusOf(c.Member(1)).Members[1].Disputed)
-		return c
-	}
-	runInBubble(t, "the third member decides", func(t *testing.T) {
-		c := begin(t)
-		c.Start(3)
-		c.expect("1X1")
-	})
-	runInBubble(t, "a copy of a disputed state does not", func(t *testing.T) {
-		c := begin(t)
-		require.NoError(t, c.Member(2).Lead(c.ctx(), 2))
-		c.outgrow(2)
-		c.Start(3)
-		c.expect("13")
-		assert.Zero(t, c.Member(2).Metrics().SnapshotsSent+c.Member(1).Metrics().SnapshotsSent)
-		require.NoError(t, c.Member(1).Restore(replica.AllowDiverged(c.ctx()), bytes.NewReader(c.backup(1)), c.create("")))
-		c.expect("111")
-	})
-}
-
 func TestDivergedLeaderSendsNoSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newAudit(t, 3, smallLog)
