@@ -15,17 +15,20 @@ import (
 // version. If settled is set, it must name the lowest one.
 func (r *machineRun) checkVersion(m *machineMember, settled bool) {
 	said, lowest := m.sim.Program(), m.host.lives
-	if said == 0 && !settled {
+	v := m.sim.View()
+	checked := [2]uint64{said, v.Index}
+	if !settled && (said == 0 || checked == m.checkedVersion) { // versions only grow
 		return
 	}
-	for id := range m.sim.View().Members {
+	m.checkedVersion = checked
+	for id := range v.Members {
 		if h := r.host(id); h != nil {
 			lowest = min(lowest, h.lives)
 		}
 	}
 	tooHigh := said > lowest
 	tooLow := settled && said < lowest
-	unfounded := said > 0 && len(m.sim.View().Members) == 0
+	unfounded := said > 0 && len(v.Members) == 0
 	switch {
 	case tooHigh || tooLow:
 		r.fail(TrueStatus, "%v reports %d as the lowest program version of all members, but the lowest version is %d", m, said, lowest)

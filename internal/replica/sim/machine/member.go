@@ -55,6 +55,8 @@ type machineMember struct {
 	due         [simhost.Kinds]int
 	fetch       *simhost.Snapshot
 	fetchDue    int
+	// checkedVersion is the last version that the running member has reported, and the index of its members then.
+	checkedVersion [2]uint64
 }
 
 func (m *machineMember) String() string {
@@ -230,6 +232,7 @@ func (m *machineMember) close() {
 	m.stopped = false
 	m.onlyFollows = false
 	m.waitsUntil = 0
+	m.checkedVersion = [2]uint64{}
 }
 
 // runJobs performs the member's jobs that are due, such as applying entries or writing snapshots.

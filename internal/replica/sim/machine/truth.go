@@ -23,6 +23,8 @@ type machineTruth struct {
 	model   replicasim.Copy
 	places  map[simhost.Tag]uint64
 	clients []*machineClient
+	// The clients before this index are over.
+	firstPending int
 	// highest is the highest log index whose effect any client has seen, in the answer to a command
 	// or a read. highestByStep lists the value of highest at the beginning of each step.
 	highest       uint64
@@ -127,7 +129,10 @@ func (t *machineTruth) observe(m *machineMember) {
 
 // pollClients ends the calls on m that are answered or have timed out.
 func (t *machineTruth) pollClients(m *machineMember) {
-	for _, c := range t.clients {
+	for t.firstPending < len(t.clients) && t.clients[t.firstPending].over {
+		t.firstPending++
+	}
+	for _, c := range t.clients[t.firstPending:] {
 		if c.member != m || c.over {
 			continue
 		}

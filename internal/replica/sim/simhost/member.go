@@ -134,6 +134,7 @@ type Member struct {
 	// summary is the outline of the group after the Step with the number summaryAt. The checks need it several times a step.
 	summary   engine.Summary
 	summaryAt int
+	begun     bool // the last View.Begun
 	// resigning counts down the ticks for which a stopping member waits for another member to lead.
 	resigning int
 	err       error  // why the group has ended, or nil
@@ -314,7 +315,8 @@ func (m *Member) View() View {
 		m.summary, m.summaryAt = m.group.Outline(), m.host.steps
 	}
 	now := &m.summary
-	v := View{Lead: m.view.Lead, Leads: m.view.Leads, Index: m.group.Handed(), Resting: now.Resting, Begun: m.log.Note() != nil, Cluster: uint64(now.Cluster)}
+	m.begun = m.begun && now.Err == nil || m.log.Note() != nil
+	v := View{Lead: m.view.Lead, Leads: m.view.Leads, Index: m.group.Handed(), Resting: now.Resting, Begun: m.begun, Cluster: uint64(now.Cluster)}
 	v.Diverged, v.Ended = now.Diverged, now.Err != nil
 	if s := m.view.Members; s != nil {
 		v.Members, v.Removed, v.Voters, v.Outgoing = s.Addresses, s.Removed, s.Conf.GetVoters(), s.Conf.GetVotersOutgoing()
