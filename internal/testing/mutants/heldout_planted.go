@@ -46,14 +46,12 @@ var heldOutPlanted = []Mutant{
 		Change:   "After a failure to store directory ids, the engine still counts them as being stored, and never tries again. Until it restarts, the host believes no frame of those members, so a bootstrap, an addition or an election may never end.",
 		Expected: rules(Recovery),
 		Old: `	for id := range dirs {
-		e.remotes.storing.Remove(id)
-	}`,
-		New: `	if err != nil {
-		return
-	}
-	for id := range dirs {
-		e.remotes.storing.Remove(id)
-	}`,
+		e.remotes.storing.Remove(id)`,
+		New: `	for id := range dirs {
+		if err != nil {
+			return
+		}
+		e.remotes.storing.Remove(id)`,
 	},
 	{
 		Number: "H196", Name: "last-piece-claims-no-effect", File: "internal/replica/kernel/restore.go",
