@@ -129,7 +129,7 @@ func (r *machineRun) checkDivergence(m *machineMember) {
 	s.replaced = s.replaced || s.disk.Taint == 0 || m.sim.Restores() > s.restores
 	g.noteTie(m)
 	switch {
-	case !s.struck && !g.tied && r.now%stepsPerTick == 0 && m.sim.SaysDiverged():
+	case !s.struck && !g.tied && m.sim.SaysDiverged():
 		r.fail(simrule.NoFalseAlarm, "%v says that it has diverged, although it has the state of the majority", m)
 	case !s.struck || s.replaced:
 	case s.saidFor > 0 && m.sim.Answers() > s.answers:
