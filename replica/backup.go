@@ -100,7 +100,7 @@ func (m *Member[M, C, R]) Snapshot(ctx context.Context) error { return m.member.
 //
 // With a [Digester], a member that differs from an agreeing majority of the voters has diverged. It fails all reads and
 // commands with ErrDiverged, is not ready, hands over its leadership, and sends no snapshots. It still votes and applies
-// commands, and its backups are marked. If all voters have answered and no majority agrees, all of them do so. That
+// commands, and its backups are marked. If no majority agrees and no further voter can decide, all do so. That
 // survives restarts, and ends when a later comparison agrees, or a backup is restored: see
 // https://github.com/raft/raft/blob/main/docs/operate/backups.md#repair-a-diverged-member.
 //
