@@ -26,6 +26,40 @@ func TestDisputeStopsNoMemberUntilTheThirdDecides(t *testing.T) {
 	})
 }
 
+// Members 1 and 2 agree, and member 3 differs. Member 4 needs a snapshot, whose copy must not decide.
+func TestPluralityDoesNotCopyItselfIntoAMajority(t *testing.T) {
+	for name, tt := range map[string]struct {
+		wrong              []uint64
+		fifthNeedsSnapshot bool
+		disputed, want     string
+	}{
+		"the fifth shows a tie":      {wrong: []uint64{1, 2}, disputed: "771", want: "XXX"},
+		"the fifth makes a majority": {wrong: []uint64{3}, disputed: "117", want: "11X11"},
+		"the fifth could only copy":  {wrong: []uint64{3}, fifthNeedsSnapshot: true, disputed: "117", want: "11X11"},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			c := newAudit(t, 5, smallLog)
+			require.NoError(t, c.Member(1).Lead(c.ctx(), 1))
+			require.NoError(t, c.Stop(4))
+			c.outgrow(1)
+			require.NoError(t, c.Stop(5))
+			if tt.fifthNeedsSnapshot {
+				c.outgrow(1)
+			}
+			for _, id := range tt.wrong {
+				require.NoError(t, c.Member(id).Read(c.ctx(), func(a audited) { a.Counters["visits"] = 7 }))
+				require.NoError(t, c.Member(id).Snapshot(c.ctx()))
+			}
+			c.findDifference(1)
+			c.Start(4)
+			c.expect(tt.disputed)
+			assert.Zero(t, c.Member(4).Metrics().SnapshotsReceived)
+			c.Start(5)
+			c.expect(tt.want)
+		})
+	}
+}
+
 // Members 1 and 2 differ, and member 3 could only copy one of them. This follows "Repair a diverged member".
 func TestRestoreEndsADisputeThatNeedsASnapshot(t *testing.T) {
 	for name, leader := range map[string]uint64{"the correct member leads": 1, "the wrong member leads": 2} {

@@ -123,14 +123,15 @@ type tally struct {
 	camps [][]uint64 // the strongest is the first
 	// decided: the first camp is a majority. deadlocked: none is, and no further voter can answer.
 	decided, deadlocked bool
-	tie                 bool // no camp prevails
+	// tie: no camp is the strongest. open: the voters that are missing could yet make another camp prevail.
+	tie, open bool
 }
 
 // count makes the tally. A majority of all voters decides. If there is none, a majority of the voters that can be right
 // does: those that no earlier round has overruled, and that have not stopped on an older copy of their directory.
 //
-// Without either, the camp with the most voters that were never outvoted prevails for now. So a good member stays
-// good while one member is diverged and the third one is down.
+// Without either, all camps get a mark, even the strongest: its snapshots would otherwise make it a majority. But
+// it needs none against overruled members. So a good member stays good while one is diverged and the third one is down.
 func (c *Comparison) count(v View, r *round, ids []uint64) (t tally) {
 	for _, id := range ids {
 		i := slices.IndexFunc(t.camps, func(camp []uint64) bool { return r.reports[camp[0]].Sum == r.reports[id].Sum })
@@ -140,8 +141,7 @@ func (c *Comparison) count(v View, r *round, ids []uint64) (t tally) {
 		t.camps[i] = append(t.camps[i], id)
 	}
 	voters := v.voters()
-	expected := without(voters, func(id uint64) bool { return slices.Contains(c.older, id) })
-	credible := without(expected, func(id uint64) bool { return c.findings[id].Verdict == Overruled })
+	expected, credible := c.expected(v), c.credible(v)
 	trusted := without(voters, func(id uint64) bool { return c.findings[id].Outvoted })
 	majorityOf := func(all, camp []uint64) int { return min(1, shared(all, camp)/(len(all)/2+1)) }
 	order := func(a, b []uint64) int {
@@ -156,26 +156,18 @@ func (c *Comparison) count(v View, r *round, ids []uint64) (t tally) {
 	t.decided = majorityOf(voters, t.camps[0])+majorityOf(credible, t.camps[0]) > 0
 	t.deadlocked = len(t.camps) > 1 && !t.decided && shared(expected, ids) == len(expected)
 	t.tie = t.deadlocked || len(t.camps) > 1 && order(t.camps[0], t.camps[1]) == 0
+	t.open = !t.decided && shared(credible, slices.Concat(t.camps[1:]...)) > 0
 	return t
 }
 
-// EndDispute turns the disputes into a tie if all voters without a mark need a snapshot. They can never decide: no
-// marked member sends its state, and a copy would prove nothing. It reports whether a finding has changed.
-func (c *Comparison) EndDispute(v View, needsSnapshot func(id uint64) bool) (ended bool) {
-	unmarked := without(v.voters(), func(id uint64) bool { return c.findings[id].Mark == Diverged || slices.Contains(c.older, id) })
-	if len(unmarked) == 0 || len(without(unmarked, needsSnapshot)) > 0 {
-		return false
-	}
-	for _, m := range v.Members {
-		if f := c.findings[m.ID]; f.Disputed() {
-			f.Verdict, ended = Tied, true
-			c.note(v, m.ID, f)
-		}
-	}
-	if ended {
-		c.tellAll(v)
-	}
-	return ended
+// expected returns the voters that can answer.
+func (c *Comparison) expected(v View) []uint64 {
+	return without(v.voters(), func(id uint64) bool { return slices.Contains(c.older, id) })
+}
+
+// credible returns the voters that can be right.
+func (c *Comparison) credible(v View) []uint64 {
+	return without(c.expected(v), func(id uint64) bool { return c.findings[id].Verdict == Overruled })
 }
 
 func without(ids []uint64, drop func(id uint64) bool) []uint64 {
@@ -194,6 +186,8 @@ func (t tally) findingOf(r *round, i int, id uint64) Finding {
 		rivals = slices.Concat(slices.Concat(t.camps[:i], t.camps[i+1:])...)
 	}
 	switch {
+	case i == 0 && !t.tie && t.open && r.digests(id):
+		return Finding{Mark: Diverged, Plurality: r.reports[id].Sum}
 	case i == 0 && !t.tie:
 		return Finding{}
 	case !r.digests(id) || !slices.ContainsFunc(rivals, r.digests):

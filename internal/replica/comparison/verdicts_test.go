@@ -45,7 +45,10 @@ func TestVerdicts(t *testing.T) {
 		"a majority, while one is down":        {rounds: "aaab-", want: "===X="},
 		"one against one":                      {rounds: "ab-", want: "??="},
 		"the third one decides":                {rounds: "ab- aba", want: "=X="},
-		"a plurality decides nothing":          {rounds: "aab--", want: "==?=="},
+		"a plurality decides nothing":          {rounds: "aab--", want: "???=="},
+		"nor in a second round":                {rounds: "aab-- aab--", want: "???=="},
+		"a further voter makes it a majority":  {rounds: "aab-- aaba-", want: "==X=="},
+		"the missing voters overrule it":       {rounds: "aab-- aabbb", want: "XX==="},
 		"all differ":                           {rounds: "abc", want: "TTT"},
 		"two voters differ":                    {rounds: "ab", want: "TT"},
 		"all have answered, with a plurality":  {rounds: "aabcd", want: "TTTTT"},
@@ -62,7 +65,7 @@ func TestVerdicts(t *testing.T) {
 		"an older copy is not awaited":         {rounds: "ab-", older: 3, want: "TT="},
 		"unless the real member answers":       {rounds: "aba ac-", older: 3, want: "=X="},
 		"a non-voter differs":                  {rounds: "ab", nonVoter: 2, want: "=X"},
-		"a non-voter makes no majority":        {rounds: "ab-a", nonVoter: 4, want: "=?=="},
+		"a non-voter makes no majority":        {rounds: "ab-a", nonVoter: 4, want: "??=?"},
 		"nor is it awaited":                    {rounds: "ab-", nonVoter: 3, want: "TT="},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -82,34 +85,47 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
-func TestDisputeEndsInATieIfOnlyACopyCouldDecideIt(t *testing.T) {
+func TestDisputeEndsWithoutTheVotersThatNeedASnapshot(t *testing.T) {
 	for name, tt := range map[string]struct {
-		rounds, want string
-		needSnapshot []uint64
-		older        uint64
+		rounds, want    string
+		needSnapshot    []uint64
+		older, nonVoter uint64
 	}{
-		"the third one needs a snapshot":    {rounds: "ab-", needSnapshot: []uint64{3}, want: "TT="},
-		"it is down, or catches up":         {rounds: "ab-", want: "??="},
-		"one of two others may yet answer":  {rounds: "abc--", needSnapshot: []uint64{4}, want: "???=="},
-		"unless it is an older copy":        {rounds: "abc--", needSnapshot: []uint64{4}, older: 5, want: "TTT=="},
-		"a plurality can send the snapshot": {rounds: "aab--", needSnapshot: []uint64{4, 5}, want: "==?=="},
-		"so can the good one":               {rounds: "aab a-b", needSnapshot: []uint64{2}, want: "==X"},
-		"an earlier verdict stays":          {rounds: "aaaab aa--b ac--b", needSnapshot: []uint64{3, 4}, want: "TT==X"},
-		"all wait for a further round":      {rounds: "ab- a-c", want: "???"},
+		"the third one needs a snapshot":       {rounds: "ab-", needSnapshot: []uint64{3}, want: "TT="},
+		"it is down, or catches up":            {rounds: "ab-", want: "??="},
+		"one of two others may yet answer":     {rounds: "abc--", needSnapshot: []uint64{4}, want: "???=="},
+		"unless it is an older copy":           {rounds: "abc--", needSnapshot: []uint64{4}, older: 5, want: "TTT=="},
+		"a majority of the others decides":     {rounds: "aab--", needSnapshot: []uint64{4, 5}, want: "==X=="},
+		"not while one may yet tie it":         {rounds: "aab--", needSnapshot: []uint64{4}, want: "???=="},
+		"but if that one is too few":           {rounds: "aaab---", needSnapshot: []uint64{5, 6}, want: "===X==="},
+		"two that were not compared may agree": {rounds: "ab--- a-b--", needSnapshot: []uint64{4, 5}, want: "???=="},
+		"a plurality is not enough":            {rounds: "aabc-", needSnapshot: []uint64{5}, want: "TTTT="},
+		"nor is a non-voter":                   {rounds: "ab-a", needSnapshot: []uint64{3}, nonVoter: 4, want: "TT=T"},
+		"who has answered still counts":        {rounds: "aabc-", needSnapshot: []uint64{4, 5}, want: "TTTT="},
+		"an earlier round is not overruled":    {rounds: "a---b-- aaab---", needSnapshot: []uint64{6, 7}, want: "===X?=="},
+		"a new digest reaches two of five":     {rounds: "baaa- bbaa-", needSnapshot: []uint64{5}, want: "XX==="},
+		"the good one can send the snapshot":   {rounds: "aab a-b", needSnapshot: []uint64{2}, want: "==X"},
+		"an earlier verdict stays":             {rounds: "aaaab aa--b ac--b", needSnapshot: []uint64{3, 4}, want: "TT==X"},
+		"all wait for a further round":         {rounds: "ab- a-c", want: "???"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			rounds := strings.Fields(tt.rounds)
 			f := newFirst(len(rounds[0]))
+			if tt.nonVoter != 0 {
+				f.view.Members[tt.nonVoter-1].NonVoter = true
+			}
 			if tt.older != 0 {
 				f.NoteOlder(f.view, tt.older)
 			}
 			for _, states := range rounds {
 				f.round(t, wire.MarkDigests, digests(strings.TrimRight(states, "-"))...)
 			}
-			ended := f.EndDispute(f.view, func(id uint64) bool { return slices.Contains(tt.needSnapshot, id) })
-			out, isTied := f.Advance(f.view), strings.Contains(tt.want, "T")
+			before := f.verdicts()
+			verdict := f.EndDispute(f.view, func(id uint64) bool { return slices.Contains(tt.needSnapshot, id) })
+			out, ends := f.Advance(f.view), tt.want != before
 			assert.Equal(t, tt.want, f.verdicts())
-			assert.Equal(t, []bool{isTied, isTied, isTied}, []bool{ended, out.Store, len(out.Messages) == len(rounds[0])-1})
+			assert.Equal(t, strings.Contains(tt.want, "T"), verdict == Tied)
+			assert.Equal(t, []bool{ends, ends, ends}, []bool{verdict != Undecided, out.Store, len(out.Messages) == len(rounds[0])-1})
 		})
 	}
 }

@@ -102,7 +102,8 @@ func (g *Group) remind(m *raftpb.Message) {
 // last good one, and the copy would then outvote the rest.
 func (v *verifying) isMarked(id uint64) bool { return v.finding(id).Mark == comparison.Diverged }
 
-// endDispute lets a marked leader find out that no voter can settle a dispute. The wrong state would otherwise answer for ever.
+// endDispute lets a marked leader end a dispute without the voters that need its snapshot. The wrong state would otherwise
+// answer for ever.
 func (g *Group) endDispute() {
 	v := &g.verifying
 	if !g.leader.isSelf || !v.isMarked(g.engine.self) {
@@ -113,11 +114,17 @@ func (g *Group) endDispute() {
 		m := facts.Member(id)
 		return m != nil && m.Heard && m.NeedsSnapshot && g.health.Signs(facts, m).Has(health.Fetching)
 	}
-	if v.work.EndDispute(v.view(&g.node), needsSnapshot) {
+	switch v.work.EndDispute(v.view(&g.node), needsSnapshot) {
+	case comparison.Undecided:
+		return
+	case comparison.Overruled:
+		g.logger.Error("members have diverged, and the voters that were missing need a snapshot, so the majority of the others " +
+			"has decided: see raftctl status")
+	case comparison.Tied:
 		g.logger.Error("members have diverged, and the voters that could tell which state is right need a snapshot of one of them, " +
 			"so all refuse calls: back up those that differ, and restore the correct backup")
-		v.advance(&g.node, g.promote)
 	}
+	v.advance(&g.node, g.promote)
 }
 
 var errMarkedSender = errors.New("replica: the sender of the snapshot may have diverged")

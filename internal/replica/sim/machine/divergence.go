@@ -89,19 +89,21 @@ func (g *machineGroup) hasRightMajority() bool {
 }
 
 // noteTie sets g.tied once a marked leader has compacted entries that running members lack, and the other right members
-// are no majority. Nothing can show then that they are right.
+// are no majority of the rest. Nothing can show then that they are right.
 func (g *machineGroup) noteTie(leader *machineMember) {
 	if v := leader.sim.View(); g.tied || !v.Diverged || v.Lead != leader.host.id || leader.host.run.now%stepsPerTick != 0 {
 		return
 	}
-	s, right := leader.sim.Status(), 0
+	s, right, wrong := leader.sim.Status(), 0, 0
 	for _, m := range g.members {
-		if needsSnapshot := m.sim != nil && m.sim.Status().Committed+1 < s.FirstIndex; !m.state.struck && !needsSnapshot {
+		if m.state.struck {
+			wrong++
+		} else if m.sim == nil || m.sim.Status().Committed+1 >= s.FirstIndex {
 			right++
 		}
 	}
 	isMarked := slices.ContainsFunc(s.Members, func(m simhost.MemberStatus) bool { return m.ID == s.ID && (m.Disputed || m.Diverged) })
-	g.tied = isMarked && 2*right <= len(g.members)
+	g.tied = isMarked && right <= wrong
 }
 
 // allRefuse reports whether each member says that it has diverged, or waits for a snapshot.

@@ -60,7 +60,7 @@ var ofLibrary = []saved{
 	},
 	{
 		name:   "all refuse if the voter that could end a dispute needs a snapshot",
-		undo:   replace("internal/replica/comparison/judging.go", `if len(unmarked) == 0 ||`, `if len(unmarked) >= 0 ||`),
+		undo:   replace("internal/replica/comparison/disputes.go", `if len(remaining) == len(credible) {`, `if len(remaining) <= len(credible) {`),
 		breaks: mutants.Recovery,
 		schedule: `seed 12006819, 5 members, snapshots after 1125 bytes, from an earlier version, slow reads
 0 flaky 2 16 130
