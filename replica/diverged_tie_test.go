@@ -4,6 +4,7 @@ package replica_test
 
 import (
 	"bytes"
+	"io"
 	"testing"
 	"testing/synctest"
 
@@ -76,9 +77,14 @@ func TestRestoreEndsADisputeThatNeedsASnapshot(t *testing.T) {
 			require.Contains(t, statusOf(c.Member(3)).Unready, "snapshot")
 			assert.Zero(t, c.Member(2).Metrics().SnapshotsSent+c.Member(1).Metrics().SnapshotsSent)
 
+			err := c.Member(3).Restore(replica.AllowDiverged(c.ctx()), bytes.NewReader(c.backup(1)), c.create(""))
+			require.ErrorIs(t, err, replica.ErrNoEffect)
+			require.ErrorContains(t, err, "use another member")
+			require.ErrorContains(t, c.Member(3).Backup(c.ctx(), io.Discard), "use another member")
+
 			require.NotEmpty(t, c.backup(2))
 			require.NoError(t, c.Member(1).Restore(replica.AllowDiverged(c.ctx()), bytes.NewReader(c.backup(1)), c.create("")))
-			require.NoError(t, c.Member(1).Verify(c.ctx()))
+			require.NoError(t, c.Member(3).Verify(c.ctx()))
 			c.expect("111")
 		})
 	}

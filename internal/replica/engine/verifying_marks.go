@@ -3,8 +3,10 @@ package engine
 import (
 	"errors"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/comparison"
 	"github.com/raft/raft/internal/replica/health"
+	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -125,6 +127,26 @@ func (g *Group) endDispute() {
 			"so all refuse calls: back up those that differ, and restore the correct backup")
 	}
 	v.advance(&g.node, g.promote)
+}
+
+var errNoDonor = errors.New("this member needs a snapshot, and none is sent while the states of the others differ: use another member")
+
+// failStrandedCalls ends the waits of operators on a member that cannot follow the log before they have repaired the
+// others. An overruled leader is no such case: it hands over to a member that may send its state.
+func (g *Group) failStrandedCalls() {
+	if f := g.verifying.finding(g.leader.id); f.Mark != comparison.Diverged || f.Verdict == comparison.Overruled {
+		return
+	}
+	facts := g.facts()
+	if self := facts.Member(facts.Self); self == nil || !g.health.Signs(facts, self).Has(health.Fetching) {
+		return
+	}
+	g.reads.remove(failing(errNoDonor, isOfOperator))
+	if g.restores.busy() {
+		for _, c := range g.restores.work.sender.Remove(func(_ *Call, p wire.Piece) bool { return !p.Last }) {
+			c.Finish(base.NoEffect(errNoDonor))
+		}
+	}
 }
 
 var errMarkedSender = errors.New("replica: the sender of the snapshot may have diverged")

@@ -84,7 +84,7 @@ func (g *machineGroup) hasDiverged() bool {
 
 // hasRightMajority reports whether most members have never had a wrong state. Otherwise a wrong one may prevail.
 func (g *machineGroup) hasRightMajority() bool {
-	right := slices.DeleteFunc(slices.Clone(g.members), func(m *machineMember) bool { return m.state.struck })
+	right := slices.DeleteFunc(slices.Clone(g.members), func(m *machineMember) bool { return m.state.struck || m.state.disk.Taint != 0 })
 	return 2*len(right) > len(g.members)
 }
 
@@ -109,8 +109,12 @@ func (g *machineGroup) noteTie(leader *machineMember) {
 // allRefuse reports whether each member says that it has diverged, or waits for a snapshot.
 func (g *machineGroup) allRefuse() bool {
 	return !slices.ContainsFunc(g.members, func(m *machineMember) bool {
-		return m.sim == nil || !m.sim.SaysDiverged() && m.sim.Status().UnreadyCause != base.CauseAwaitsSnapshot
+		return m.sim == nil || !m.sim.SaysDiverged() && !m.awaitsSnapshot()
 	})
+}
+
+func (m *machineMember) awaitsSnapshot() bool {
+	return m.sim != nil && m.sim.Status().UnreadyCause == base.CauseAwaitsSnapshot
 }
 
 // checkDivergence is called at each step of a running member, before it works.
@@ -162,6 +166,9 @@ func (r *machineRun) repairDivergence() {
 		restore := machineEvent{what: eventRestore, other: firstProgramCommand - mostInBurst, length: noTimeout}
 		var c *machineClient
 		r.waitUntil(func() bool {
+			if c != nil && c.err != nil && c.member == m && m.awaitsSnapshot() { // the error advises another member
+				m = g.members[(slices.Index(g.members, m)+1)%len(g.members)]
+			}
 			if m.sim != nil && (c == nil || c.err != nil) { // the leader may change meanwhile
 				c = r.askFor(m, restore)
 			}

@@ -59,6 +59,46 @@ var ofLibrary = []saved{
 2 try-spare 3 93 1000000`,
 	},
 	{
+		name:   "a restore fails on a member that no one may send a snapshot",
+		undo:   replace("internal/replica/engine/group.go", `g.failStrandedCalls()`, ``),
+		breaks: mutants.Recovery,
+		schedule: `seed 16000977, 5 members, snapshots after 422 bytes, beside another cluster, slow reads, with snapshots at the end
+148 do 2 2 1000000
+218 do 4 6 1000000
+254 do 1 9 1000000
+294 do 1 12 1000000
+430 kill 4 3 495
+531 do 5 25 1000000
+602 do 1 27 1000000
+604 do 3 28 1000000
+604 diverge 5 2 0
+656 verify 3 0 0
+665 kill 1 6 1740
+669 do 5 322 500
+671 do 5 665 500
+683 do 5 464 500
+687 do 5 168 500
+695 do 5 163 500
+701 do 5 387 500
+705 do 5 460 500
+708 do 5 33 1000000
+752 do 2 35 1000000
+879 do 3 40 1000000
+928 kill 2 6 54
+965 do 4 47 1000000
+995 kill 4 6 71
+995 diverge 3 1 0
+1003 do 3 988 500
+1008 do 3 309 500
+1011 do 3 443 500
+1016 do 3 613 500
+1027 do 3 980 500
+1034 do 3 306 500
+1034 do 3 48 500
+1039 do 3 473 500
+1318 read 4 1 10`,
+	},
+	{
 		name:   "all refuse if the voter that could end a dispute needs a snapshot",
 		undo:   replace("internal/replica/comparison/disputes.go", `if len(remaining) == len(credible) {`, `if len(remaining) <= len(credible) {`),
 		breaks: mutants.Recovery,
