@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"path/filepath"
 
 	"github.com/raft/raft/internal/sys/oserr"
@@ -13,8 +14,12 @@ import (
 
 // WriteFile replaces a file durably.
 func WriteFile(files raftlog.FS, name string, write func(io.Writer) error) error {
-	_ = files.Remove(name + spareSuffix) // it exists only after a crash
-	f, err := files.Open(name+spareSuffix, true)
+	var f raftlog.File
+	// A failed attempt may have left a longer file, whose end would stay.
+	err := oserr.RetryInUse(func() error { return files.Remove(name + spareSuffix) })
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		f, err = files.Open(name+spareSuffix, true)
+	}
 	if err == nil {
 		w := bufio.NewWriter(io.NewOffsetWriter(f, 0))
 		err = errors.Join(write(w), w.Flush(), f.Sync(), f.Close())

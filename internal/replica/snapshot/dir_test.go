@@ -229,3 +229,18 @@ func TestSnapshotFilesAreClosed(t *testing.T) {
 	require.Equal(t, info.Size, received.Size, "nothing of the earlier part is left")
 	require.NoError(t, d.Restore(t.Context().Err, info, func(io.Reader) error { return nil }))
 }
+
+func TestSnapshotKeepsNothingOfAFailedAttempt(t *testing.T) {
+	files := memfs.New()
+	d, info := DirAt(files, "s", 0), &base.SnapshotInfo{Index: 5, Term: 1, Members: testMembers}
+	left, err := d.create(d.Name(info.Index, info.Term) + unfinishedSuffix)
+	require.NoError(t, err)
+	_, err = left.WriteAt(make([]byte, 10_000), 0)
+	require.NoError(t, err)
+	require.NoError(t, left.Close())
+	empty := func(io.Writer) error { return nil }
+	_, err = d.SaveAtOnce(info, empty)
+	require.ErrorIs(t, err, errLeftOver)
+	_, err = d.SaveAtOnce(info, empty)
+	assert.NoError(t, err)
+}
