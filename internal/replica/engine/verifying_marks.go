@@ -129,7 +129,8 @@ func (g *Group) endDispute() {
 	v.advance(&g.node, g.promote)
 }
 
-var errNoDonor = errors.New("this member needs a snapshot, and none is sent while the states of the others differ: use another member")
+// ErrNoDonor fails the call of an operator: see failStrandedCalls.
+var ErrNoDonor = errors.New("this member needs a snapshot, and none is sent while the states of the others differ: use another member")
 
 // failStrandedCalls ends the waits of operators on a member that cannot follow the log before they have repaired the
 // others. An overruled leader is no such case: it hands over to a member that may send its state.
@@ -141,10 +142,10 @@ func (g *Group) failStrandedCalls() {
 	if self := facts.Member(facts.Self); self == nil || !g.health.Signs(facts, self).Has(health.Fetching) {
 		return
 	}
-	g.reads.remove(failing(errNoDonor, isOfOperator))
+	g.reads.remove(failing(ErrNoDonor, isOfOperator))
 	if g.restores.busy() {
 		for _, c := range g.restores.work.sender.Remove(func(_ *Call, p wire.Piece) bool { return !p.Last }) {
-			c.Finish(base.NoEffect(errNoDonor))
+			c.Finish(base.NoEffect(ErrNoDonor))
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft/internal/replica/base"
+	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/sim/simhost"
 	"github.com/raft/raft/internal/testing/simrule"
 	"github.com/raft/raft/replica"
@@ -109,12 +110,8 @@ func (g *machineGroup) noteTie(leader *machineMember) {
 // allRefuse reports whether each member says that it has diverged, or waits for a snapshot.
 func (g *machineGroup) allRefuse() bool {
 	return !slices.ContainsFunc(g.members, func(m *machineMember) bool {
-		return m.sim == nil || !m.sim.SaysDiverged() && !m.awaitsSnapshot()
+		return m.sim == nil || !m.sim.SaysDiverged() && m.sim.Status().UnreadyCause != base.CauseAwaitsSnapshot
 	})
-}
-
-func (m *machineMember) awaitsSnapshot() bool {
-	return m.sim != nil && m.sim.Status().UnreadyCause == base.CauseAwaitsSnapshot
 }
 
 // checkDivergence is called at each step of a running member, before it works.
@@ -157,6 +154,8 @@ func (r *machineRun) repairDivergence() {
 		if !g.hasDiverged() {
 			continue
 		}
+		r.waitUntil(func() bool { return !slices.ContainsFunc(g.members, func(m *machineMember) bool { return m.stopped }) },
+			"restart a member that was told to stop")
 		r.waitUntil(func() bool { return !g.hasRightMajority() || g.atRest() || g.tied && g.allRefuse() },
 			"catch up beside a diverged member, or refuse all calls if no majority can agree")
 		if g.hasRightMajority() && g.atRest() {
@@ -166,7 +165,7 @@ func (r *machineRun) repairDivergence() {
 		restore := machineEvent{what: eventRestore, other: firstProgramCommand - mostInBurst, length: noTimeout}
 		var c *machineClient
 		r.waitUntil(func() bool {
-			if c != nil && c.err != nil && c.member == m && m.awaitsSnapshot() { // the error advises another member
+			if c != nil && c.member == m && errors.Is(c.err, engine.ErrNoDonor) {
 				m = g.members[(slices.Index(g.members, m)+1)%len(g.members)]
 			}
 			if m.sim != nil && (c == nil || c.err != nil) { // the leader may change meanwhile
