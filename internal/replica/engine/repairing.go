@@ -117,7 +117,7 @@ func (m *repairing) sign() health.Signs {
 // passable returns the first of these committed entries, as far as they need not wait for the good state.
 func (m *repairing) passable(entries []*raftpb.Entry) []*raftpb.Entry {
 	if m.discards() {
-		if i := slices.IndexFunc(entries, func(e *raftpb.Entry) bool { return e.Index > m.work.upTo }); i >= 0 {
+		if i := slices.IndexFunc(entries, func(e *raftpb.Entry) bool { return e.Index > m.work.upTo || m.work.cannotReplay(e) }); i >= 0 {
 			return entries[:i]
 		}
 	}

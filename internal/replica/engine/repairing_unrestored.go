@@ -5,6 +5,8 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/base"
+	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/raftpb"
 )
 
 // A good snapshot that the machine has not restored may be the last intact copy of the state. So a damaged member keeps
@@ -26,6 +28,12 @@ func (w *repairWork) countsOnUnrestored(n *node, s *snapshots) bool {
 	superseded := slices.ContainsFunc(s.restoring, func(info *base.SnapshotInfo) bool { return info.Index > w.unrestored.Index })
 	transferFailed := slices.ContainsFunc(n.others(), func(id uint64) bool { return w.answers[id] == undelivered })
 	return !superseded && (!w.rejected || transferFailed || !w.mayFindDonor(n))
+}
+
+// cannotReplay reports whether an entry must wait for that snapshot. The runner could not make up for a discarded piece
+// of a restore, and no other member may have its result.
+func (w *repairWork) cannotReplay(e *raftpb.Entry) bool {
+	return w.unrestored != nil && !w.rejected && w.upTo == never && e.Index > w.unrestored.Index && wire.IsPiece(e)
 }
 
 // isIdle reports whether no other member is being asked, and no snapshot is being received or written.

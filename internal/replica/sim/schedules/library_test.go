@@ -99,6 +99,18 @@ var ofLibrary = []saved{
 1318 read 4 1 10`,
 	},
 	{
+		name:   "a member that waits to restore its own snapshot discards no restore of a backup",
+		undo:   replace("internal/replica/engine/repairing.go", ` || m.work.cannotReplay(e)`, ``),
+		breaks: mutants.Recovery,
+		onDisk: true,
+		schedule: `seed 16100294, 1 members, snapshots after 314 bytes, beside another cluster, supervised, with snapshots at the end, corrupt members take 20 bytes
+112 submit 1 10008 37
+112 fail 1 15 15
+144 restore 1 10072 1000000
+206 fail 1 3 560
+225 kill 1 1 10`,
+	},
+	{
 		name:   "all refuse if the voter that could end a dispute needs a snapshot",
 		undo:   replace("internal/replica/comparison/disputes.go", `if len(remaining) == len(credible) {`, `if len(remaining) <= len(credible) {`),
 		breaks: mutants.Recovery,
