@@ -192,6 +192,7 @@ func (r *machineRun) crash(h *machineHost, power bool, down int) {
 		losesCommits := m.state.disk.Dropped || r.plan.noise(h.id, h.lives, 6, m.group.id)%2 != 0
 		if r.persistent && !r.closes && losesCommits {
 			m.dir = r.copyDir(m.synced)
+			m.state.disk.Dropped = false // the cache that hid the loss is gone, so the database writes those data again
 		}
 	}
 }

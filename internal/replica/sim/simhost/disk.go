@@ -6,7 +6,7 @@ import "github.com/raft/raft/internal/replica/sim/calltable"
 type Disk struct {
 	// Fault returns the error with which a call of Restore, Commit or Sync fails, or nil. The field may be nil.
 	Fault func(calltable.Call) error
-	// Dropped is set from a failed Sync or Commit to the next Restore. No Sync has an effect meanwhile.
+	// Dropped is set from a failed Sync or Commit to the next Restore or power failure. No Sync has an effect meanwhile.
 	Dropped bool
 	// Taint is 0 unless the state has diverged (divergence.go). Changing it needs MemberOptions.MayDiverge.
 	Taint byte
