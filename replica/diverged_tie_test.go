@@ -85,6 +85,7 @@ func TestRestoreEndsADisputeThatNeedsASnapshot(t *testing.T) {
 			require.NotEmpty(t, c.backup(2))
 			require.NoError(t, c.Member(1).Restore(replica.AllowDiverged(c.ctx()), bytes.NewReader(c.backup(1)), c.create("")))
 			require.NoError(t, c.Member(3).Verify(c.ctx()))
+			require.NoError(t, c.Member(1).Verify(c.ctx()))
 			c.expect("111")
 		})
 	}
