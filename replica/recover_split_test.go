@@ -126,6 +126,7 @@ func TestMemberThatHasMetNoRecoveredOneLearnsOfIt(t *testing.T) {
 		c.Start(2, missing(c.Address(1)))
 		c.Start(3, missing(c.Address(1)))
 		require.ErrorIs(t, c.Member(3).Read(within(t, time.Minute), func(Counters) {}), replica.ErrSplit, "its first call")
+		synctest.Wait() // it refuses at once, even before its mark is on disk
 		c.stop(2)
 		c.Crash(3)
 		c.Start(3, missing(c.Address(1)))
