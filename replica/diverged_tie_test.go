@@ -7,10 +7,12 @@ import (
 	"io"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
 
@@ -25,6 +27,43 @@ func TestDisputeStopsNoMemberUntilTheThirdDecides(t *testing.T) {
 		c.Start(3)
 		c.expect("1X1")
 	})
+}
+
+// Members 1 and 2 differ, and member 3 will never answer.
+func TestDisputeWaitsForNoVoterThatIsGone(t *testing.T) {
+	replace := func(c *audit, _ uint64) {
+		c.Wipe(3)
+		c.Start(3)
+	}
+	for name, tt := range map[string]struct {
+		compacted bool
+		giveUp    func(c *audit, id uint64)
+		want      string
+	}{
+		"it is only down":                {compacted: true, giveUp: func(*audit, uint64) {}, want: "13-"},
+		"its successor replays the log":  {giveUp: replace, want: "1X1"},
+		"its successor needs a snapshot": {compacted: true, giveUp: replace, want: "XX"},
+		"it is removed by force": {
+			giveUp: func(c *audit, id uint64) { require.NoError(c.t, c.Member(1).Remove(c.ctx(), id, replica.Force)) },
+			want:   "XX",
+		},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			c := newAudit(t, 3, smallLog, rafttest.Peers(3))
+			third := statusOf(c.Member(3)).ID
+			require.NoError(t, c.Stop(3))
+			if tt.compacted {
+				c.outgrow(1)
+				c.outgrow(2)
+			}
+			c.spoil(2)
+			c.findDifference(1)
+			c.expect("13-")
+			tt.giveUp(c, third)
+			time.Sleep(time.Minute)
+			c.expect(tt.want)
+		})
+	}
 }
 
 // Members 1 and 2 agree, and member 3 differs. Member 4 needs a snapshot, whose copy must not decide.

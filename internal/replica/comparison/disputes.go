@@ -2,14 +2,14 @@ package comparison
 
 import "slices"
 
-// A dispute waits for the voters that were missing in its round. One that needs a snapshot can never decide it: no marked
+// A dispute waits for the voters that were missing in its latest round. One that needs a snapshot can never decide it: no marked
 // member sends its state, and a copy would prove nothing. So the dispute ends without such voters.
 
 // EndDispute does that if it can, and returns the verdict on the members that lose. A majority of the remaining
 // voters overrules the others. If there is none, although one round has compared all of them, they are tied.
 func (c *Comparison) EndDispute(v View, needsSnapshot func(id uint64) bool) Verdict {
 	credible := c.credible(v)
-	remaining := without(credible, func(id uint64) bool { return c.findings[id].Mark != Diverged && needsSnapshot(id) })
+	remaining := without(credible, func(id uint64) bool { return !c.markedInLatestRound(id) && needsSnapshot(id) })
 	if len(remaining) == len(credible) {
 		return Undecided
 	}
@@ -36,6 +36,16 @@ func (c *Comparison) EndDispute(v View, needsSnapshot func(id uint64) bool) Verd
 		c.tellAll(v)
 	}
 	return verdict
+}
+
+// markedInLatestRound reports whether a member has a mark, and no member has a later one.
+func (c *Comparison) markedInLatestRound(id uint64) bool {
+	for _, f := range c.findings {
+		if f.Mark == Diverged && f.Index > c.findings[id].Index {
+			return false
+		}
+	}
+	return c.findings[id].Mark == Diverged
 }
 
 func (c *Comparison) markedInOneRound(ids []uint64) bool {

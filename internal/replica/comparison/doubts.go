@@ -7,7 +7,8 @@ import (
 
 // A mark ends only in a round, so members ask for one whenever it could tell something new. The rule needs no event:
 // a member asks while it knows of a mark from a later round than the last one with its own sum. That holds after each of
-// its starts, which may have brought another Digest or rebuilt its state, and after a round that it has missed.
+// its starts, which may have brought another Digest or rebuilt its state, and after a round that it has missed. A member
+// in dispute also asks when the voters have changed, because it may wait for one that is gone.
 //
 // A member that has run on an older copy of its directory may have led the others into two histories. So they also
 // compare once it has stopped. It cannot start again, so a verdict does not wait for it.
@@ -47,9 +48,16 @@ func (c *Comparison) Postpone(until uint64) { c.askAt = until }
 // StateChanged is called when this member's state was replaced, so that earlier rounds say nothing about it.
 func (c *Comparison) StateChanged() { c.comparedAt = 0 }
 
+// doubtAmongOtherVoters is called in each Advance.
+func (c *Comparison) doubtAmongOtherVoters(v View) {
+	if c.findings[v.Self].Disputed() && !slices.Equal(c.comparedAmong, v.voters()) {
+		c.comparedAt = 0
+	}
+}
+
 // tookPart is called for a round that has compared this member's sum.
-func (c *Comparison) tookPart(r *round) {
-	c.comparedAt = max(c.comparedAt, r.index)
+func (c *Comparison) tookPart(v View, r *round) {
+	c.comparedAt, c.comparedAmong = max(c.comparedAt, r.index), v.voters()
 	c.owed = false
 	c.askAt, c.pause = 0, 0
 }

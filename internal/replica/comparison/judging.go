@@ -50,7 +50,7 @@ func (c *Comparison) judge(v View, r *round) Result {
 			"lagging or too slow", result.LeftOut))
 	}
 	if result.Compared && slices.Contains(summed, v.Self) {
-		c.tookPart(r)
+		c.tookPart(v, r)
 	}
 	if err := c.dismissErratic(v, r, summed); err != nil {
 		result.Err = errors.Join(append(problems, err)...)

@@ -106,6 +106,7 @@ func TestDisputeEndsWithoutTheVotersThatNeedASnapshot(t *testing.T) {
 		"a new digest reaches two of five":     {rounds: "baaa- bbaa-", needSnapshot: []uint64{5}, want: "XX==="},
 		"the good one can send the snapshot":   {rounds: "aab a-b", needSnapshot: []uint64{2}, want: "==X"},
 		"an earlier verdict stays":             {rounds: "aaaab aa--b ac--b", needSnapshot: []uint64{3, 4}, want: "TT==X"},
+		"an earlier mark keeps none waiting":   {rounds: "ab- a-c", needSnapshot: []uint64{2}, want: "TTT"},
 		"all wait for a further round":         {rounds: "ab- a-c", want: "???"},
 	} {
 		t.Run(name, func(t *testing.T) {

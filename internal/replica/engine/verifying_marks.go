@@ -114,7 +114,12 @@ func (g *Group) endDispute() {
 	facts := g.facts()
 	needsSnapshot := func(id uint64) bool {
 		m := facts.Member(id)
-		return m != nil && m.Heard && m.NeedsSnapshot && g.health.Signs(facts, m).Has(health.Fetching)
+		for successor, former := range g.members.Candidates {
+			if former == id && m != nil && !m.Heard { // it has lost its disk, or the operator has given it up
+				return g.isStranded(facts, successor)
+			}
+		}
+		return g.isStranded(facts, id)
 	}
 	switch v.work.EndDispute(v.view(&g.node), needsSnapshot) {
 	case comparison.Undecided:
@@ -127,6 +132,12 @@ func (g *Group) endDispute() {
 			"so all refuse calls: back up those that differ, and restore the correct backup")
 	}
 	v.advance(&g.node, g.promote)
+}
+
+// isStranded reports whether a running member has stayed behind for want of this leader's snapshot.
+func (g *Group) isStranded(facts *health.View, id uint64) bool {
+	m := facts.Member(id)
+	return m != nil && m.Heard && m.NeedsSnapshot && g.health.Signs(facts, m).Has(health.Fetching)
 }
 
 // ErrNoDonor fails the call of an operator: see failStrandedCalls.

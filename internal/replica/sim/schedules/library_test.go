@@ -111,6 +111,26 @@ var ofLibrary = []saved{
 225 kill 1 1 10`,
 	},
 	{
+		name:   "a mark from an earlier round keeps no dispute open",
+		undo:   replace("internal/replica/comparison/disputes.go", `!c.markedInLatestRound(id)`, `c.findings[id].Mark != Diverged`),
+		breaks: mutants.Recovery,
+		schedule: `seed 16010773, 3 members, snapshots after 2184 bytes, 2 groups, idle groups rest, beside another cluster, slow reads, with snapshots at the end
+301 kill 2 1 180
+1645 kill 3 0 8
+1645 kill 2 4 266
+2372 snapshot 2 5 287 group 2
+2447 snapshot 2 2 171 group 1
+2447 diverge 2 1 0 group 1
+2490 verify 3 0 0 group 1
+2911 kill 3 4 3
+2943 do 2 91 1000000 group 2
+3682 kill 2 3 63
+3897 snapshot 2 4 112 group 1
+3897 kill 1 6 1735
+4642 snapshot 2 5 256 group 1
+4672 read 3 4 77 group 2`,
+	},
+	{
 		name:   "all refuse if the voter that could end a dispute needs a snapshot",
 		undo:   replace("internal/replica/comparison/disputes.go", `if len(remaining) == len(credible) {`, `if len(remaining) <= len(credible) {`),
 		breaks: mutants.Recovery,
