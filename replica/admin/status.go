@@ -178,10 +178,12 @@ func (v *view) noteStates(s *Status) (differing []string) {
 	aboutStates := len(s.Advice)
 	undecided := noStatePrevails(s.Members) || v.isDisputed()
 	if undecided {
+		first := "Check that replica.Digester gives equal states the same bytes. "
+		if slices.ContainsFunc(s.Members, func(m Member) bool { return m.State == StateSilent && m.Role == RoleFollower }) {
+			first += "Start any voter that is down, because it may decide. "
+		}
 		s.Advice = append(s.Advice, "The members' states differ, and no majority agrees on one state, so replace no member yet. "+
-			"Check that replica.Digester gives equal states "+
-			"the same bytes. Start any voter that is down, because it may decide. Otherwise look for nondeterminism in the state "+
-			"machine's Apply, and restore a state that you trust. "+beforeFixingApply)
+			first+"Otherwise look for nondeterminism in the state machine's Apply, and restore a state that you trust. "+beforeFixingApply)
 	}
 	for _, m := range s.Members {
 		if m.Differs {
@@ -438,8 +440,10 @@ func adviceOn(m Member, undecided bool) string {
 		return "has a different state from the cluster after the same commands, so it is not promoted. Remove it, or correct its " +
 			"state machine. If the cluster's state machines held data before Open, restore a backup of a member with that data."
 	case m.State == StateDiverged && !undecided:
-		return "has a different state from most members. Back up its data directory, find the nondeterminism in " +
-			"the state machine's Apply, and then replace the member. " + beforeFixingApply
+		return "has a different state from most members. Back up its data directory. If the cause is its hardware, " +
+			"replace the member. Otherwise find the nondeterminism in the state machine's Apply. " + beforeFixingApply
+	case m.Cause == base.CauseAwaitsSnapshot && undecided:
+		return "needs a snapshot, and none is sent while the states differ. Use the other members."
 	case m.State == StateWaiting:
 		return "has not joined the cluster yet: " + m.Problem
 	case m.State == StateSilent && (m.Role == RoleJoining || m.Role == RoleNonVoter) && m.Cause == base.CauseOlderCopy:

@@ -13,7 +13,7 @@ import (
 func TestAdviceReplacesNoDivergedMemberWithoutAnIntactState(t *testing.T) {
 	for cause, says := range map[base.Cause]string{
 		base.CauseAwaitsSnapshot: "replace no member yet",
-		base.CauseDiskFull:       "then replace the member",
+		base.CauseDiskFull:       "hardware, replace the member",
 	} {
 		var reports []replica.Status
 		for id := range uint64(3) {
