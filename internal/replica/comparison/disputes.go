@@ -13,7 +13,8 @@ func (c *Comparison) EndDispute(v View, needsSnapshot func(id uint64) bool) Verd
 	if len(remaining) == len(credible) {
 		return Undecided
 	}
-	winner, hasWinner := c.majorityOf(remaining)
+	// A voter that has answered in an earlier round may be the right one, so it counts against any majority.
+	winner, hasWinner := c.majorityOf(without(credible, func(id uint64) bool { return c.findings[id].Mark != Diverged && needsSnapshot(id) }))
 	if !hasWinner && !c.markedInOneRound(remaining) {
 		return Undecided
 	}

@@ -8,7 +8,8 @@ import (
 // A mark ends only in a round, so members ask for one whenever it could tell something new. The rule needs no event:
 // a member asks while it knows of a mark from a later round than the last one with its own sum. That holds after each of
 // its starts, which may have brought another Digest or rebuilt its state, and after a round that it has missed. A member
-// in dispute also asks when the voters have changed, because it may wait for one that is gone.
+// in dispute also asks when the voters have changed, because it may wait for one that is gone, and when a voter returns,
+// because one of release 0.14 does not ask.
 //
 // A member that has run on an older copy of its directory may have led the others into two histories. So they also
 // compare once it has stopped. It cannot start again, so a verdict does not wait for it.
@@ -50,14 +51,23 @@ func (c *Comparison) StateChanged() { c.comparedAt = 0 }
 
 // doubtAmongOtherVoters is called in each Advance.
 func (c *Comparison) doubtAmongOtherVoters(v View) {
-	if c.findings[v.Self].Disputed() && !slices.Equal(c.comparedAmong, v.voters()) {
+	if !c.findings[v.Self].Disputed() {
+		c.voters, c.down = nil, nil
+		return
+	}
+	voters := v.voters()
+	down := without(voters, func(id uint64) bool {
+		return !slices.ContainsFunc(v.Members, func(m Member) bool { return m.ID == id && m.Down })
+	})
+	if c.voters != nil && (!slices.Equal(c.voters, voters) || shared(c.down, down) < len(c.down)) {
 		c.comparedAt = 0
 	}
+	c.voters, c.down = voters, down
 }
 
 // tookPart is called for a round that has compared this member's sum.
-func (c *Comparison) tookPart(v View, r *round) {
-	c.comparedAt, c.comparedAmong = max(c.comparedAt, r.index), v.voters()
+func (c *Comparison) tookPart(r *round) {
+	c.comparedAt = max(c.comparedAt, r.index)
 	c.owed = false
 	c.askAt, c.pause = 0, 0
 }

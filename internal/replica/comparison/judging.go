@@ -50,7 +50,7 @@ func (c *Comparison) judge(v View, r *round) Result {
 			"lagging or too slow", result.LeftOut))
 	}
 	if result.Compared && slices.Contains(summed, v.Self) {
-		c.tookPart(v, r)
+		c.tookPart(r)
 	}
 	if err := c.dismissErratic(v, r, summed); err != nil {
 		result.Err = errors.Join(append(problems, err)...)
@@ -100,7 +100,7 @@ func (c *Comparison) compare(v View, r *round, ids []uint64) (proven bool, err e
 			f := t.findingOf(r, i, id)
 			proven = proven || f.Mark == Diverged
 			if f.Mark == Equal && c.findings[id].Mark == Diverged && !c.confirms(v, t) {
-				f.Mark = Diverged
+				f.Mark, f.Plurality = Diverged, r.reports[id].Sum
 			}
 			f.Index, f.Sums = r.index, len(ids)
 			findings[id] = f

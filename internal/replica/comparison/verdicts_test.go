@@ -107,6 +107,8 @@ func TestDisputeEndsWithoutTheVotersThatNeedASnapshot(t *testing.T) {
 		"the good one can send the snapshot":   {rounds: "aab a-b", needSnapshot: []uint64{2}, want: "==X"},
 		"an earlier verdict stays":             {rounds: "aaaab aa--b ac--b", needSnapshot: []uint64{3, 4}, want: "TT==X"},
 		"an earlier mark keeps none waiting":   {rounds: "ab- a-c", needSnapshot: []uint64{2}, want: "TTT"},
+		"but it counts against a majority":     {rounds: "aabb- aa-b-", needSnapshot: []uint64{3, 5}, want: "TTTT="},
+		"a round without the rival":            {rounds: "aab-- aa---", needSnapshot: []uint64{4, 5}, want: "==?=="},
 		"all wait for a further round":         {rounds: "ab- a-c", want: "???"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -128,6 +130,27 @@ func TestDisputeEndsWithoutTheVotersThatNeedASnapshot(t *testing.T) {
 			assert.Equal(t, strings.Contains(tt.want, "T"), verdict == Tied)
 			assert.Equal(t, []bool{ends, ends, ends}, []bool{verdict != Undecided, out.Store, len(out.Messages) == len(rounds[0])-1})
 		})
+	}
+}
+
+func TestMemberInDisputeAsksAmongOtherVoters(t *testing.T) {
+	for name, tt := range map[string]struct {
+		states string
+		change func(members []Member) []Member
+		asks   bool
+	}{
+		"nothing changes":     {states: "ab", change: func(m []Member) []Member { return m }},
+		"the rival goes down": {states: "ab", change: func(m []Member) []Member { m[1].Down = true; return m }},
+		"the third returns":   {states: "ab", change: func(m []Member) []Member { m[2].Down = false; return m }, asks: true},
+		"it is removed":       {states: "ab", change: func(m []Member) []Member { return m[:2] }, asks: true},
+		"there is no dispute": {states: "aa", change: func(m []Member) []Member { m[2].Down = false; return m }},
+	} {
+		f := newFirst(3)
+		f.view.Members[2].Down = true
+		f.round(t, wire.MarkDigests, digests(tt.states)...)
+		f.view.Members = tt.change(f.view.Members)
+		f.Advance(f.view)
+		assert.Equal(t, tt.asks, f.ShouldAsk(f.view), name)
 	}
 }
 
