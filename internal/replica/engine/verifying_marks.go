@@ -115,8 +115,8 @@ func (g *Group) endDispute() {
 	needsSnapshot := func(id uint64) bool {
 		m := facts.Member(id)
 		for successor, former := range g.members.Candidates {
-			if former == id && m != nil && !m.Heard { // it has lost its disk, or the operator has given it up
-				return g.isStranded(facts, successor)
+			if former == id && m != nil && !m.Heard && g.isStranded(facts, successor) {
+				return true // it has lost its disk, or the operator has given it up
 			}
 		}
 		return g.isStranded(facts, id)
