@@ -442,8 +442,6 @@ func adviceOn(m Member, undecided bool) string {
 	case m.State == StateDiverged && !undecided:
 		return "has a different state from most members. Back up its data directory. If the cause is its hardware, " +
 			"replace the member. Otherwise find the nondeterminism in the state machine's Apply. " + beforeFixingApply
-	case m.Cause == base.CauseAwaitsSnapshot && undecided:
-		return "needs a snapshot, and none is sent while the states differ. Use the other members."
 	case m.State == StateWaiting:
 		return "has not joined the cluster yet: " + m.Problem
 	case m.State == StateSilent && (m.Role == RoleJoining || m.Role == RoleNonVoter) && m.Cause == base.CauseOlderCopy:
@@ -472,12 +470,15 @@ func adviceOn(m Member, undecided bool) string {
 func (v *view) adviceOnMembers(members []Member, undecided bool) []string {
 	var all concerns
 	var voters []string
+	noDonor := undecided && slices.ContainsFunc(members, func(m Member) bool { return m.Role == RoleLeader && m.State == StateDiverged })
 	for _, m := range members {
 		name := v.members.name(uint64(m.ID))
 		if m.Role == RoleLeader || m.Role == RoleFollower {
 			voters = append(voters, name)
 		}
-		if text := adviceOn(m, undecided); text != "" {
+		if noDonor && m.Cause == base.CauseAwaitsSnapshot {
+			all.add(name, m.Cause, " needs a snapshot, and none is sent while the states differ. Use the other members.")
+		} else if text := adviceOn(m, undecided); text != "" {
 			all.add(name, m.Cause, " "+text)
 		}
 		for i, warning := range m.Warnings {
