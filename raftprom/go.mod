@@ -4,7 +4,7 @@ go 1.27.0
 
 require (
 	github.com/prometheus/client_golang v1.25.0 // the interface that this module implements
-	github.com/raft/raft v0.0.0-20270109221609-fda2bf8ccc57
+	github.com/raft/raft v0.0.0-20270110004641-43a3a9e9b42a
 	github.com/stretchr/testify v1.12.1 // tests: assertions
 )
 
