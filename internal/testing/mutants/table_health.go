@@ -255,7 +255,6 @@ var tableHealth = []Mutant{
 	{
 		Number: "368h", Name: "one-dear-command-passes-for-a-slow-disk", File: "internal/replica/admission/commits.go",
 		Change:   "The work of a command that had a Commit to itself counts as the disk's time, for as long as an import goes on.",
-		Test:     "TestBatchSizesTellASlowDiskFromDearCommands",
 		Expected: rules(Progress),
 		Old:      `} else if c.measured > c.quickest {`,
 		New:      `} else if false {`,

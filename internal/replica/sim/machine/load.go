@@ -120,7 +120,7 @@ func (r *loadRun) step() {
 	for _, m := range r.group.members {
 		if m.sim != nil && r.timed[m] != m.sim {
 			r.timed[m] = m.sim
-			r.takeTime(m.sim)
+			r.takeTime(m)
 			r.unsettle(0)
 		}
 	}
@@ -131,17 +131,20 @@ func (r *loadRun) step() {
 }
 
 // takeTime lets the state machine of a member that has just started spend time.
-func (r *loadRun) takeTime(sim *simhost.Member) {
-	takeTime := sim.TakeTime()
+func (r *loadRun) takeTime(m *machineMember) {
+	takeTime := m.sim.TakeTime()
 	spend := func(d time.Duration) {
 		r.spent += d
 		takeTime(d)
 	}
-	switch machine := sim.Machine().(type) {
+	switch machine := m.sim.Machine().(type) {
 	case *counter:
 		machine.spend = spend
 	case *counterOnDisk:
-		machine.spend, machine.diskTime = spend, func() time.Duration { return r.commit }
+		machine.spend, machine.diskTime = spend, func() time.Duration {
+			r.noteCommit(m)
+			return r.commit
+		}
 	}
 }
 

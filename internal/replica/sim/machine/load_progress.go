@@ -12,6 +12,7 @@ import (
 //
 //   - Most users are served if their timeout is as long as the manual advises, and the cluster is settled.
 //   - An import in a settled cluster keeps the state machines busy for most of the time.
+//   - On a quick disk, its batches stay short, because a user who arrives has to wait for one.
 //
 // Besides, a member that lags catches up, whatever the load. And no command waits for a needless Commit: see
 // simhost.Member.NeedlessCommit.
@@ -91,6 +92,12 @@ func (c *conditions) leastTimeout(imports bool) int {
 	return int(least / stepLength)
 }
 
+// longestBatch returns the most work that the batches of an import may have on average. That is the window of patient
+// callers in package admission, and as many commands as the manual lets a user wait for.
+func (c *conditions) longestBatch() time.Duration {
+	return 200*time.Millisecond + 2*tripTime + 20*c.slowest + 13*c.meanWork
+}
+
 // loadProgress is the tally of the present minute.
 type loadProgress struct {
 	// The cluster cannot settle before the step disturbedUntil. It has been settled since settledAt, unless that is earlier.
@@ -104,6 +111,8 @@ type loadProgress struct {
 	// importSteps counts the settled steps of an import, and importWork is what its calls have got done in them.
 	importSteps int
 	importWork  time.Duration
+	// importCommits counts the calls of Commit in those steps, on the member that gets the import.
+	importCommits int
 }
 
 func (p *loadProgress) isSettled() bool { return p.settledAt >= p.disturbedUntil }
@@ -160,6 +169,12 @@ func (r *loadRun) noteEnd(c *loadCall) {
 	}
 }
 
+func (r *loadRun) noteCommit(m *machineMember) {
+	if r.progress.isSettled() && m == r.group.member(r.importers.member) {
+		r.progress.importCommits++
+	}
+}
+
 // checkProgress is called at each step.
 func (r *loadRun) checkProgress() {
 	p := &r.progress
@@ -180,12 +195,16 @@ func (r *loadRun) checkProgress() {
 		return
 	}
 	minute, busyPercent := r.now/minuteSteps, int(100*p.importWork/time.Minute)
+	quickImport := p.importSteps == minuteSteps && r.slowest <= quickCommit
 	switch {
 	case p.failed > mostFailedCalls && 100*p.failed > mostFailedPercent*p.judged:
 		r.failIn(r.group, simrule.Progress, "in minute %d, %d of %d calls have failed, although their timeouts were long enough: %v",
 			minute, p.failed, p.judged, p.lastErr)
-	case p.importSteps == minuteSteps && r.slowest <= quickCommit && busyPercent < leastBusyPercent:
+	case quickImport && busyPercent < leastBusyPercent:
 		r.failIn(r.group, simrule.Progress, "in minute %d, an import has used only %d %% of the state machine's time", minute, busyPercent)
+	case quickImport && p.importCommits > 0 && p.importWork > time.Duration(p.importCommits)*r.longestBatch():
+		r.failIn(r.group, simrule.Progress, "in minute %d, the batches of an import have taken %v on average, although the disk needs only %v",
+			minute, (p.importWork / time.Duration(p.importCommits)).Round(time.Millisecond), r.slowest)
 	}
-	p.judged, p.failed, p.importSteps, p.importWork = 0, 0, 0, 0
+	p.judged, p.failed, p.importSteps, p.importWork, p.importCommits = 0, 0, 0, 0, 0
 }
