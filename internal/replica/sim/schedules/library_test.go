@@ -9,6 +9,19 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "a member whose large packets are still lost leaves the others a second election",
+		undo:   replace("internal/replica/health/observe.go", `!v.reachesMajority(v.Self) && s.othersCanElect(v)`, `false`),
+		breaks: mutants.Progress,
+		schedule: `seed 12042488, 5 members, snapshots after 1162 bytes, with lasting faults, in rounds
+0 clients 3 0 0
+0 stuck-snapshot 4 1 296 aimed handover 0 3 bystander none
+0 mend 0 0 0
+1 clients 0 0 0
+1 large 1 53 1000000 aimed handover 0 7 leader none
+1 large 5 98 290 aimed next 0 9 bystander none
+1 large 0 3 452`,
+	},
+	{
 		name:   "a resting group repeats the failed save of a directory id",
 		undo:   replace("internal/replica/engine/remotes.go", `e.remotes.unsaved.Add(id)`, `continue`),
 		breaks: mutants.TrueStatus,
