@@ -110,6 +110,11 @@ func (g *Group) perform(a belonging.Action) error {
 		return addRecord(&b.Batch, g.log, a.Record)
 	case belonging.Begin:
 		e.noteHeld()
+		for id, address := range a.Founders {
+			if len(a.Founders) == 1 && id != e.cfg.Self.ID {
+				e.out.Effects = append(e.out.Effects, FounderNamed{Host: id, Address: address})
+			}
+		}
 		return g.takePart(a.Founders)
 	case belonging.Propose:
 		g.proposeFor(a)

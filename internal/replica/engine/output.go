@@ -131,6 +131,11 @@ type (
 	}
 	// HostsNamed: the engine has learned addresses of hosts.
 	HostsNamed struct{ Addresses map[uint64]string }
+	// FounderNamed: another host has founded a group alone, at this address.
+	FounderNamed struct {
+		Host    uint64
+		Address string
+	}
 	// Identify: ask the host at this address for its id, then call Engine.Identified. The results for one
 	// address must keep their order. Questions that wait for the same address may share a result.
 	Identify struct{ Address string }
@@ -183,6 +188,7 @@ type (
 
 func (ViewChanged) isEffect()   {}
 func (HostsNamed) isEffect()    {}
+func (FounderNamed) isEffect()  {}
 func (Identify) isEffect()      {}
 func (SaveDirs) isEffect()      {}
 func (ExtentHeard) isEffect()   {}

@@ -79,6 +79,8 @@ type Driver interface {
 type Network interface {
 	// Reach stores the addresses of hosts.
 	Reach(addresses map[uint64]string, current bool)
+	// Founded stores the address at which a host has founded a group alone.
+	Founded(host uint64, address string)
 	// Send may keep the frames, and returns a buffer for the next ones.
 	Send(to wire.Route, frames []byte) (empty []byte)
 	// Received counts the large packets that have arrived from a host.

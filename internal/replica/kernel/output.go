@@ -73,6 +73,8 @@ func (k *Kernel) reachNamed(e engine.Effect) {
 		k.network.Reach(e.View.Members.Addresses, true)
 	case engine.HostsNamed:
 		k.network.Reach(e.Addresses, true)
+	case engine.FounderNamed:
+		k.network.Founded(e.Host, e.Address)
 	}
 }
 
@@ -81,7 +83,7 @@ func (k *Kernel) perform(w *Worker, e engine.Effect) {
 	switch e := e.(type) {
 	case engine.ViewChanged:
 		k.driver.ViewChanged(e)
-	case engine.HostsNamed: // reachNamed has passed the addresses on
+	case engine.HostsNamed, engine.FounderNamed: // reachNamed has passed the addresses on
 	case engine.Identify:
 		k.network.Identify(e.Address)
 	case engine.SaveDirs:

@@ -17,8 +17,9 @@ type Contacts struct {
 	cfg     *Config
 	network Network
 
-	mu    sync.Mutex
-	hosts map[uint64]*contact // those with a known address
+	mu      sync.Mutex
+	hosts   map[uint64]*contact // those with a known address
+	founded map[uint64]string   // wire.Greeting.Founded
 }
 
 // Network carries out the decisions of Contacts. Its methods must not block.
@@ -35,10 +36,10 @@ type Network interface {
 	Warn(text string, details ...any)
 }
 
-// NewContacts returns the Contacts of a host, and sets cfg.Greeter.Named.
+// NewContacts returns the Contacts of a host, and sets the functions Named and FoundedAt of cfg.Greeter.
 func NewContacts(cfg *Config, network Network) *Contacts {
-	cs := &Contacts{cfg: cfg, network: network, hosts: map[uint64]*contact{}}
-	cfg.Greeter.Named = cs.named
+	cs := &Contacts{cfg: cfg, network: network, hosts: map[uint64]*contact{}, founded: map[uint64]string{}}
+	cfg.Greeter.Named, cfg.Greeter.FoundedAt = cs.named, cs.foundedAt
 	return cs
 }
 
@@ -65,6 +66,19 @@ func (cs *Contacts) named(id uint64) (all []string) {
 		c.change(func(a *Addresses) { all = a.Named() })
 	}
 	return all
+}
+
+// Founded stores the address at which a host has founded a group alone.
+func (cs *Contacts) Founded(id uint64, address string) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	cs.founded[id] = address
+}
+
+func (cs *Contacts) foundedAt(id uint64) string {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return cs.founded[id]
 }
 
 // Reach stores addresses from a Config or a log: see Addresses.Name.

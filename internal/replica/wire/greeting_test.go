@@ -48,6 +48,24 @@ func TestGreetingIsChecked(t *testing.T) {
 	}
 }
 
+func TestGreetingToAnotherNameCountsOnlyAtTheFoundersAddress(t *testing.T) {
+	for name, tt := range map[string]struct {
+		dialed, founded string
+		mistaken        bool
+	}{
+		"the own address":                      {dialed: "own", mistaken: true},
+		"the founder has moved to that name":   {dialed: "other", founded: "own", mistaken: true},
+		"a wrong name of another founder":      {dialed: "other", founded: "other"},
+		"a wrong name of a member that joined": {dialed: "other"},
+	} {
+		sender := Greeter{Self: *testRemote(2), DirOf: func(uint64) string { return "lost" }, FoundedAt: func(uint64) string { return tt.founded }}
+		receiver := Greeter{Self: Remote{ID: 1, DirID: "new", Address: "own"}, DirOf: func(uint64) string { return "" }}
+		answer, mistaken := receiver.Answer(sender.Greet(1, Greeting{Purpose: PurposeFrames, Dialed: tt.dialed}))
+		assert.NotEmpty(t, answer.Refused, name)
+		assert.Equal(t, tt.mistaken, mistaken != nil, name)
+	}
+}
+
 // Hosts of unrelated clusters may have the same ids.
 func TestAnswerTellsWhoWasRecovered(t *testing.T) {
 	for name, tt := range map[string]struct {

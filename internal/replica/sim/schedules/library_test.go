@@ -9,6 +9,38 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "a founder that has moved, and begins again with its first Config, stops",
+		undo:   replace("internal/replica/wire/greeting.go", `g.Founded != h.Self.Address`, `true`),
+		breaks: mutants.Recovery,
+		schedule: `seed 12044135, 1 members, snapshots after 1699 bytes
+134 do 1 1 1000000
+145 do 1 2 1000000
+201 do 1 4 1000000
+223 add 1 2 1
+260 do 1 7 203
+335 do 2 9 1000000
+389 leading 2 1 135
+389 move 2 1 6
+411 cut 1 2 409
+467 do 2 15 1000000
+477 do 2 16 1000000
+488 decide 2 10160 37
+488 do 1 17 1000000
+556 do 2 19 1000000
+562 move 2 1 20
+623 do 2 23 1000000
+632 do 2 24 1000000
+692 move 2 1 423
+709 do 2 28 1000000
+771 do 2 30 1000000
+790 move 2 1 6
+807 do 2 33 1000000
+814 do 1 34 1000000
+1091 alias 1 0 0
+1621 image 1 0 6
+1681 revert 1 1 16`,
+	},
+	{
 		name:   "a member whose large packets are still lost leaves the others a second election",
 		undo:   replace("internal/replica/health/observe.go", `!v.reachesMajority(v.Self) && s.othersCanElect(v)`, `false`),
 		breaks: mutants.Progress,
