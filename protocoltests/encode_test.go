@@ -13,6 +13,7 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/core/hooks"
+	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -401,6 +402,7 @@ const walksEach = 25
 // If two members have equal encodings, they must behave equally from then on. It does not matter
 // how they reached this state, or which ids they have.
 func TestEncodingEqualStatesBehaveEqually(t *testing.T) {
+	race.Skip(t)
 	for name, change := range map[string]func(*raft.Config){
 		"by default":  func(*raft.Config) {},
 		"with leases": func(c *raft.Config) { c.LeaseReads, c.LeaseDriftTicks = true, 1 },

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -119,6 +120,7 @@ func withSPIFFE(n *tlsNet, cfg *Config, server *tls.Config) {
 
 // Member 1 runs on one.example. A process on two.example claims to be member 2.
 func TestCertificateMustBeThatOfTheMember(t *testing.T) {
+	tier.LongWithRace(t)
 	const one, two = "member-1 one.example", "member-2 two.example"
 	for _, tt := range []struct {
 		name, one, two string

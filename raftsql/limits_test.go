@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftsql/sqltest"
 )
 
@@ -31,6 +32,7 @@ var tooDeep = "WITH w0 AS (SELECT 1), " + series(40, "w%[1]d AS (SELECT * FROM w
 const oneRow = "CREATE TABLE t (a); INSERT INTO t VALUES (1)"
 
 func TestLongSQLRunsUpToTheLimitsOfSQLite(t *testing.T) {
+	tier.LongWithRace(t)
 	count := func(rows string) string { return "SELECT count(*) FROM (" + rows + ")" }
 	newProgram(oneRow).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
 		for name, test := range map[string]struct{ setUp, query, want string }{
@@ -70,6 +72,7 @@ func TestLongSQLRunsUpToTheLimitsOfSQLite(t *testing.T) {
 }
 
 func TestSQLBeyondALimitNamesIt(t *testing.T) {
+	tier.LongWithRace(t)
 	newProgram(oneRow).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
 		conn, err := c.DB(1).SQL().Conn(t.Context())
 		require.NoError(t, err)

@@ -458,6 +458,7 @@ func TestErraticDigestIsNoDivergence(t *testing.T) {
 }
 
 func TestMembersCompareDailyByDefault(t *testing.T) {
+	tier.LongWithRace(t)
 	t.Parallel()
 	rarely := func(cfg *replica.Config) { cfg.Tick, cfg.Quiesce = 10*time.Second, true }
 	for every, want := range map[time.Duration]string{0: "11X", -1: "114"} {

@@ -22,6 +22,7 @@ import (
 
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/testing/ci"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
@@ -115,6 +116,7 @@ func (c *cluster) restartAll() {
 }
 
 func TestMissingFilesOnAllMembersLeaveABackup(t *testing.T) {
+	tier.LongWithRace(t)
 	t.Parallel()
 	for name, lose := range lossesOfFiles {
 		runInBubble(t, name, func(t *testing.T) {

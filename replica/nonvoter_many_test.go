@@ -140,7 +140,7 @@ func TestNonVotersSendEachOtherNothing(t *testing.T) {
 }
 
 func TestNonVotersKnowEachOtherWithoutTraffic(t *testing.T) {
-	tier.Slow(t)
+	tier.LongWithRace(t)
 	version := func(v uint64) func(*replica.Config) { return func(cfg *replica.Config) { cfg.Version = v } }
 	for name, test := range map[string]func(*testing.T, *crowd){
 		"a failure and its end": func(t *testing.T, c *crowd) {

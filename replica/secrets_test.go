@@ -29,6 +29,7 @@ import (
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/testing/secrets"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/replica"
 )
 
@@ -289,6 +290,7 @@ func markingAsFormerRelease(c *vaults) {
 }
 
 func TestNoFailureShowsASecret(t *testing.T) {
+	tier.LongWithRace(t)
 	for _, l := range append(append(leaksOfCommands(), leaksOfMethods()...), leaksOfData()...) {
 		for where, onHosts := range map[string]bool{"Member": false, "Host": true} {
 			t.Run(l.name+"/"+where, func(t *testing.T) {

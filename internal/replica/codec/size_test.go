@@ -16,6 +16,8 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/raft/raft/internal/testing/race"
 )
 
 // rawJSON, rawText and rawBinary encode themselves at no cost.
@@ -120,6 +122,7 @@ func requireCheapRefusal[C any](t *testing.T, c C) {
 }
 
 func TestOversizedJSONIsRefusedCheaply(t *testing.T) {
+	race.Skip(t)
 	huge, escaped := strings.Repeat("x", 12*MaxSize), strings.Repeat("<", MaxSize-100)
 	for name, fill := range map[string]func(*everyKind){
 		"string":             func(c *everyKind) { c.S = huge },
@@ -171,6 +174,7 @@ func TestOversizedJSONIsRefusedCheaply(t *testing.T) {
 }
 
 func TestOversizedBytesAndMessagesAreRefusedCheaply(t *testing.T) {
+	race.Skip(t)
 	huge := make([]byte, 12*MaxSize)
 	requireCheapRefusal(t, huge)
 	requireCheapRefusal(t, rawBinary{huge})
@@ -200,6 +204,7 @@ func requireExactLimit[C any](t *testing.T, padded func(string) C) {
 }
 
 func TestCommandMayHaveExactlyTheLimit(t *testing.T) {
+	race.Skip(t)
 	requireExactLimit(t, func(s string) []byte { return []byte(s) })
 	requireExactLimit(t, func(s string) rawBinary { return rawBinary{[]byte(s)} })
 	requireExactLimit(t, structpb.NewStringValue)

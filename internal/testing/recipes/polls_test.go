@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
@@ -418,6 +419,7 @@ func firstCommand(t *testing.T, m *boardMember, after replica.Token) (Set, error
 
 // Member.Wait fails while a full disk keeps the member from catching up.
 func TestPollsWorkAgainAfterAnErrorOfWait(t *testing.T) {
+	tier.LongWithRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		n := rafttest.NewNetwork(t, 3, quiet)
 		n.Disk(2).Capacity = 16 << 20

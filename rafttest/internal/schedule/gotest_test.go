@@ -36,7 +36,7 @@ func runGoTest(t *testing.T, files map[string]string) (out string, err error) {
 	}
 	cmd := exec.CommandContext(t.Context(), "go", "test", "-mod=mod", ".")
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "GOWORK=off", "GOFLAGS=")
+	cmd.Env = append(os.Environ(), "GOWORK=off")
 	b, err := cmd.CombinedOutput()
 	return string(b), err
 }
