@@ -107,7 +107,7 @@ var ofLibrary = []saved{
 		name:   "a restore fails on a member that no one may send a snapshot",
 		undo:   replace("internal/replica/engine/group.go", `g.failStrandedCalls()`, ``),
 		breaks: mutants.Recovery,
-		schedule: `seed 16000977, 5 members, snapshots after 422 bytes, beside another cluster, slow reads, with snapshots at the end
+		schedule: `seed 6, 5 members, snapshots after 422 bytes, beside another cluster, slow reads, with snapshots at the end
 148 do 2 2 1000000
 218 do 4 6 1000000
 254 do 1 9 1000000
@@ -525,7 +525,7 @@ var ofLibrary = []saved{
 	{
 		name: "two leaders whose entries are lost do not take turns",
 		undo: replace("internal/replica/health/observe.go",
-			`return at != 0 && now < min(at+isolatedTicks, leaderSince+SilentTicks)`, `return false`),
+			`at != 0 && now < min(at+isolatedTicks, leaderSince+headStart)`, `false && headStart > 0`),
 		breaks: mutants.Progress,
 		schedule: `seed 5, 5 members, snapshots after 2000 bytes, with lasting faults
 0 large-out 2 34 1000000
