@@ -101,8 +101,9 @@ var worldSteps = steps{
 	"old":     func(s *script, args []string) { s.old = s.numbers(args[0]) },
 	"release": func(s *script, _ []string) { s.ReleaseMemory() },
 	// known 4, unknown 4: the directory id of that host is stored, or is not.
-	"known":   func(s *script, args []string) { maps.Copy(s.dirs, dirsOf(s.number(args[0]))) },
-	"unknown": func(s *script, args []string) { delete(s.dirs, s.number(args[0])) },
+	"known":    func(s *script, args []string) { maps.Copy(s.dirs, dirsOf(s.number(args[0]))) },
+	"expelled": func(s *script, args []string) { s.dirs[s.number(args[0])] = wire.ExpelledDirID },
+	"unknown":  func(s *script, args []string) { delete(s.dirs, s.number(args[0])) },
 	// recorded 1,2,3 SplitBy=2: this Record is durable.
 	"recorded": (*script).setRecord,
 	// unrecorded: the Record is not durable yet.

@@ -729,8 +729,11 @@ var ofLibrary = []saved{
 2 restore 1 10016 1000000`,
 	},
 	{
-		name:   "a first piece that is stuck does not hold the commands of its member",
-		undo:   replace("internal/replica/restore/sender.go", `w.piece.Number > 0 || !w.isStuck(v)`, `true`),
+		name: "a first piece that is stuck does not hold the commands of its member",
+		undo: slices.Concat( // either fix is enough here
+			replace("internal/replica/restore/sender.go", `w.piece.Number > 0 || !w.isStuck(v)`, `true`),
+			replace("internal/replica/health/observe.go", `w.LosesPiece && v.leaderAwaitsProposals()`, `false`),
+		),
 		breaks: mutants.Progress,
 		schedule: `seed 2, 3 members, snapshots after 2000 bytes, with lasting faults, in rounds
 0 clients 2 0 0
