@@ -64,7 +64,9 @@ type record struct {
 	troubled spell
 	logged   bool
 	// On a leader, stored follows the member's log. Its machine had passed the index passed by the tick passedAt.
-	stored           gauge
+	stored gauge
+	// inherited: the member had the verdict NotStoring before this one began to lead.
+	inherited        bool
 	passed, passedAt uint64
 }
 

@@ -9,6 +9,23 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "a new leader whose first entry reaches only one follower hands over",
+		undo:   replace("internal/replica/health/leader.go", `m.Match > 0 || !s.of(m.ID).inherited`, `m.Match > 0`),
+		breaks: mutants.Progress,
+		schedule: `seed 524, 3 members, snapshots after 589 bytes, with lasting faults, in rounds
+0 clients 0 0 0
+0 full-disk 2 10 1000000 aimed comparison 0 26 leader none
+0 verify 3 1 1000000
+0 mend 0 0 0
+1 clients 3 0 0
+1 full-disk 5 26 1000000 aimed restore 0 11 subject none
+1 large-in 1 0 166 aimed next 0 9 leader none
+1 restore 3 10008 1000000
+1 mend 0 0 0
+2 clients 1 0 0
+2 large 0 87 1000000`,
+	},
+	{
 		name:   "a founder that has moved, and begins again with its first Config, stops",
 		undo:   replace("internal/replica/wire/greeting.go", `g.Founded != h.Self.Address`, `true`),
 		breaks: mutants.Recovery,
@@ -799,7 +816,7 @@ var ofLibrary = []saved{
 	},
 	{
 		name:   "a member that has recovered gives no head start to voters that cannot elect",
-		undo:   replace("internal/replica/health/padding.go", `!m.Host.silent && !s.Signs(v, m).Has(Isolated)`, `!m.Host.silent`),
+		undo:   replace("internal/replica/health/observe.go", `recovered && !s.othersCanElect(v)`, `recovered && false`),
 		breaks: mutants.Progress,
 		schedule: `seed 381, 3 members, snapshots after 589 bytes, with lasting faults, in rounds
 0 clients 0 0 0
