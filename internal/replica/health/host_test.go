@@ -30,3 +30,15 @@ func TestLeaderBalanceSurplus(t *testing.T) {
 		assert.Zero(t, busy.Surplus(&other, 0), "%+v", other)
 	}
 }
+
+func TestSilenceBeforeTheFirstFrameIsNoOutage(t *testing.T) {
+	for _, met := range []bool{false, true} {
+		h := Host{met: met}
+		for _, now := range []uint64{100, 130} {
+			h.silent = true
+			h.NoteOutage(true, now)
+			h.Heard(now)
+		}
+		assert.Equal(t, met, h.flaps(130))
+	}
+}
