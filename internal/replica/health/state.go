@@ -64,10 +64,10 @@ type record struct {
 	troubled spell
 	logged   bool
 	// On a leader, stored follows the member's log. Its machine had passed the index passed by the tick passedAt.
-	stored gauge
-	// inherited: the member had the verdict NotStoring before this one began to lead.
-	inherited        bool
+	stored           gauge
 	passed, passedAt uint64
+	// inherited: the member had the verdict NotStoring before this one began to lead.
+	inherited bool
 }
 
 type report struct {
