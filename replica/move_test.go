@@ -172,3 +172,43 @@ func TestMoveIsNotAdvisedToARunningCopy(t *testing.T) {
 		})
 	}
 }
+
+// Two clusters were bootstrapped by a member 1 at the same address. The first of these members has moved, and its new
+// name leads to the second by mistake.
+func TestMoveToAWrongNameStopsAnUnrelatedClusterUntilRecover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var dialUnrelated func(context.Context, string) (net.Conn, error)
+		unrelated := newCluster(t, 1, func(cfg *replica.Config) { dialUnrelated = cfg.Dial })
+		unrelated.add(1, 1)
+		unrelated.add(1, 2)
+		wrongName := func(cfg *replica.Config) {
+			dial := dialUnrelated
+			cfg.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+				if address != "moved" {
+					return nil, &net.DNSError{Name: address, Err: "no such host"}
+				}
+				return dial(ctx, unrelated.Address(1))
+			}
+		}
+
+		c := newCluster(t, 1)
+		require.NoError(t, c.Member(1).Add(within(t, time.Minute), 2, c.join(2)))
+		require.NoError(t, c.Member(1).Move(within(t, time.Minute), 1, "moved"))
+		c.stop(1)
+		c.Start(1, at("moved"))
+		c.add(2, 1)
+		c.stop(2)
+		c.Start(2, wrongName)
+		require.ErrorIs(t, unrelated.ended(1), replica.ErrIdentity)
+
+		c.stop(2)
+		c.Start(2)
+		unrelated.Start(1)
+		require.ErrorIs(t, unrelated.ended(1), replica.ErrIdentity, "the correct name alone is not enough")
+		_, err := replica.Recover(unrelated.Dir(1))
+		require.NoError(t, err)
+		unrelated.Start(1)
+		unrelated.add(1, 3)
+		c.add(2, 2)
+	})
+}
