@@ -8,10 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -460,6 +463,44 @@ func TestRebootLetsTheOperatorForgetAFailedSync(t *testing.T) {
 		})
 		c.requireUsual()
 	})
+}
+
+// The next process cannot know of such a failure. The twin needs no reboot, because its directory works again in time.
+func TestMemberAsksForARebootIfItCannotRecordAFailedSync(t *testing.T) {
+	for name, recovers := range map[string]bool{"the directory keeps failing": false, "it recovers": true} {
+		runInBubble(t, name, func(t *testing.T) {
+			var log logText
+			var broken atomic.Bool
+			c := newCachedCluster(t, 1, false)
+			require.NoError(t, c.Stop(1))
+			refuseMarks := func(name string) error {
+				if broken.Load() && filepath.Dir(name) == c.Dir(1) && filepath.Base(name) != "snapshots" {
+					return syscall.EIO
+				}
+				return nil
+			}
+			c.Disk(1).OpenFault, c.Disk(1).Fault = refuseMarks, func(op memfs.Op) error { return refuseMarks(op.Name) }
+			c.Start(1, func(cfg *replica.Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+			c.add()
+			time.Sleep(time.Minute)
+			broken.Store(true)
+			c.failSyncs(syscall.EIO)
+			broken.Store(!recovers)
+			_ = c.Stop(1)
+			require.Equal(t, !recovers, strings.Contains(log.String(), "reboot the server"), log.String())
+
+			broken.Store(false)
+			c.set(func(m *cached) {
+				if m.syncErr = nil; !recovers {
+					m.cache = maps.Clone(m.disk) // the reboot
+				}
+			})
+			c.Start(1)
+			c.compact(nil)
+			c.restart(true, nil)
+			c.add()
+		})
+	}
 }
 
 func TestRepairRepeatsItsRestoreAfterAFailedSync(t *testing.T) {

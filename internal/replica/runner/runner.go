@@ -301,18 +301,19 @@ func (r *Runner) ReleaseMemory() {
 }
 
 // Finish is called when an ended member has no tasks and jobs left. It waits until all running reads of the state
-// have ended. Later reads return this error.
-func (r *Runner) Finish(why error) {
+// have ended. Later reads return why. The result is the error that has kept a failed Sync or Commit from being marked.
+func (r *Runner) Finish(why error) (unmarked error) {
 	if errors.Is(why, base.ErrRemoved) {
 		_ = r.files.RemoveParts() // if this fails, they go with the rest of the group's data
 	}
 	r.files.UnpinAll()
 	r.noteApplied()
-	_ = r.markUnsynced()
+	unmarked = r.markUnsynced()
 	_ = r.StoreCorruption() // the engine may have ended before the report
 	r.gate.lock()
 	defer r.gate.unlock()
 	r.readErr = why
+	return unmarked
 }
 
 // Wait returns when no task and no slow function runs.

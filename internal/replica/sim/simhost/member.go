@@ -303,7 +303,7 @@ func (m *Member) Ended() error {
 	if jobsPending || writePending {
 		return nil
 	}
-	m.runner.Finish(m.err)
+	_ = m.runner.Finish(m.err)
 	m.release()
 	m.observed.calls.Close()
 	return m.err
