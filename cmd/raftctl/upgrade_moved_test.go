@@ -30,7 +30,7 @@ func TestUpgradeAfterTheOnlyInitialMemberHasMoved(t *testing.T) {
 	current := buildProgram(t, filepath.Join("..", ".."), "examples/counters")
 	for name, tt := range map[string]struct{ initial, added string }{
 		"the initial member is old": {initial: last, added: current},
-		"the added members are old":   {initial: current, added: last},
+		"the added members are old": {initial: current, added: last},
 	} {
 		t.Run(name, func(t *testing.T) {
 			all := []*counters{newCounters(t), newCounters(t), newCounters(t)}
