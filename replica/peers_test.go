@@ -3,10 +3,12 @@
 package replica_test
 
 import (
+	"context"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -301,6 +303,47 @@ func TestPeersLoneFounderNoticesThatItHasLostItsDisk(t *testing.T) {
 		c.Start(1, rafttest.Peers(3))
 		c.whole(1, 2, 3)
 	})
+}
+
+// The others reach the founder only under its new name. The twin has another address, so that name only resolves wrongly.
+func TestPeersLoneFounderThatHasMovedNoticesThatItHasLostItsDisk(t *testing.T) {
+	for address, stops := range map[string]bool{"member-1": true, "unrelated": false} {
+		runInBubble(t, address, func(t *testing.T) {
+			var resolved atomic.Pointer[string]
+			resolves := func(cfg *replica.Config) {
+				dial := cfg.Dial
+				cfg.Dial = func(ctx context.Context, name string) (net.Conn, error) {
+					switch to := resolved.Load(); {
+					case to != nil && name == "moved":
+						name = *to
+					case to != nil && name == "member-1":
+						return nil, &net.DNSError{Name: name, Err: "no such host"}
+					}
+					return dial(ctx, name)
+				}
+			}
+			c := newPeers(t, 1)
+			c.Start(2, rafttest.Peers(3), resolves)
+			c.Start(3, rafttest.Peers(3), resolves)
+			c.admit(2, 3)
+			c.whole(1, 2, 3)
+			require.NoError(t, c.Stop(1))
+			c.Start(1, lists("moved", "member-2", "member-3"), func(cfg *replica.Config) { cfg.Address = "moved" })
+			c.whole(1, 2, 3)
+			time.Sleep(50 * tick)
+
+			resolved.Store(&address)
+			c.Wipe(1)
+			c.Start(1, lists(address), func(cfg *replica.Config) { cfg.Address = address })
+			_ = c.Member(1).Bootstrap(within(t, time.Minute)) // it may have stopped
+			time.Sleep(time.Minute)
+			if stops {
+				require.ErrorIs(t, c.Member(1).Err(), replica.ErrIdentity)
+			} else {
+				add(t, c.Member(1), 1)
+			}
+		})
+	}
 }
 
 func TestPeersThatCannotFound(t *testing.T) {

@@ -60,9 +60,9 @@ func (s *State) disown(why error) {
 }
 
 func (r *Record) refusal() error {
-	return fmt.Errorf("%w: this member bootstrapped a single-member cluster, but %s. Stop the remote member if "+
-		"it is left over from another cluster. In any case, the local data directory cannot be used as it is. To "+
-		"start without its commands, move the directory aside. To keep them, call Recover on the directory", base.ErrIdentity, r.Refused)
+	return fmt.Errorf("%w: this member bootstrapped a single-member cluster, but %s. If this member belongs to "+
+		"that cluster, replace it: its commands since the bootstrap are lost. Only if the clusters are unrelated, stop any "+
+		"leftover member, correct any wrong name, and call Recover on the directory", base.ErrIdentity, r.Refused)
 }
 
 // rejectedWithoutLog ends a new member that needs the answer of the host that rejects it.

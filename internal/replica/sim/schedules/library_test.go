@@ -27,7 +27,7 @@ var ofLibrary = []saved{
 	},
 	{
 		name:   "a founder that has moved, and begins again with its first Config, stops",
-		undo:   replace("internal/replica/wire/greeting.go", `g.Founded != h.Self.Address`, `true`),
+		undo:   replace("internal/replica/wire/greeting.go", `if !foundedHere {`, `if true {`),
 		breaks: mutants.Recovery,
 		schedule: `seed 12044135, 1 members, snapshots after 1699 bytes
 134 do 1 1 1000000
