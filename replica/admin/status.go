@@ -441,7 +441,7 @@ func adviceOn(m Member, undecided bool) string {
 			"state machine. If the cluster's state machines held data before Open, restore a backup of a member with that data."
 	case m.State == StateDiverged && !undecided:
 		return "has a different state from most members. Back up its data directory. If the cause is its hardware, " +
-			"replace the member. Otherwise find the nondeterminism in the state machine's Apply. " + beforeFixingApply
+			"replace the member. Otherwise check the state machine's Digest, and find the nondeterminism in its Apply. " + beforeFixingApply
 	case m.State == StateWaiting:
 		return "has not joined the cluster yet: " + m.Problem
 	case m.State == StateSilent && (m.Role == RoleJoining || m.Role == RoleNonVoter) && m.Cause == base.CauseOlderCopy:
@@ -477,7 +477,7 @@ func (v *view) adviceOnMembers(members []Member, undecided bool) []string {
 			voters = append(voters, name)
 		}
 		if noDonor && m.Cause == base.CauseAwaitsSnapshot {
-			all.add(name, m.Cause, " needs a snapshot, and none is sent while the states differ. Use the other members.")
+			all.add(name, m.Cause, " needs a snapshot, and none is sent while the states differ. Repair the other members.")
 		} else if text := adviceOn(m, undecided); text != "" {
 			all.add(name, m.Cause, " "+text)
 		}
