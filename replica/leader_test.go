@@ -116,6 +116,24 @@ func TestLeadSoonAfterAnElection(t *testing.T) {
 	})
 }
 
+// The follower takes long to store the term, and then the first entry. That is no fault of the new leader.
+func TestLeadLastsBesideASlowFollower(t *testing.T) {
+	for phase := range time.Duration(4) {
+		runInBubble(t, fmt.Sprint(int(phase)), func(t *testing.T) {
+			c := newCluster(t, 3)
+			require.NoError(t, c.Member(1).Lead(within(t, time.Minute), 1))
+			time.Sleep(30 * tick)
+			c.SlowDisk(3, 20*tick)
+			defer c.SlowDisk(3, 0)
+			time.Sleep(phase * 26 * tick / 10)
+			require.NoError(t, c.Member(2).Lead(within(t, time.Minute), 2))
+			term := statusOf(c.Member(2)).Term
+			time.Sleep(200 * tick)
+			require.Equal(t, term, statusOf(c.Member(2)).Term)
+		})
+	}
+}
+
 func TestLeadOnMemberThatHasMissedTheAddition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)

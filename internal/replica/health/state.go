@@ -66,8 +66,8 @@ type record struct {
 	// On a leader, stored follows the member's log. Its machine had passed the index passed by the tick passedAt.
 	stored           gauge
 	passed, passedAt uint64
-	// inherited: the member had the verdict NotStoring before this one began to lead.
-	inherited bool
+	// atFault: the member had the verdict NotStoring before this one began to lead, or its disk was slow to store the term.
+	atFault bool
 }
 
 type report struct {

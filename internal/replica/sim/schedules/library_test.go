@@ -10,7 +10,7 @@ import (
 var ofLibrary = []saved{
 	{
 		name:   "a new leader whose first entry reaches only one follower hands over",
-		undo:   replace("internal/replica/health/leader.go", `m.Match > 0 || !s.of(m.ID).inherited`, `m.Match > 0`),
+		undo:   replace("internal/replica/health/leader.go", `m.Match > 0 || !s.of(m.ID).atFault`, `m.Match > 0`),
 		breaks: mutants.Progress,
 		schedule: `seed 524, 3 members, snapshots after 589 bytes, with lasting faults, in rounds
 0 clients 0 0 0
