@@ -13,6 +13,7 @@ type commits struct {
 	plateau            plateau
 	// quickest is the shortest Commit since the last one without commands, that one included.
 	quickest time.Duration
+	sawEmpty bool // there has been such a Commit
 	// work is the rest of the time in Commit, for which the commands get the blame.
 	work sample
 }
@@ -57,14 +58,23 @@ func (c *commits) note(b Batch) {
 // A command alone takes 150 ms, and then 11 take 1,650 ms. Each has added 150 ms, so the disk may be as quick as ever.
 func (c *commits) measure(b Batch) {
 	if b.Commit > 0 && (b.Commands == 0 || c.quickest == 0 || b.Commit < c.quickest) {
-		c.quickest = b.Commit
+		c.quickest, c.sawEmpty = b.Commit, c.sawEmpty || b.Commands == 0
 	}
 	if b.Commands <= 1 || b.Commit < c.measured {
 		c.measured = max(b.Commit, c.measured*7/8)
-	} else if c.measured > c.quickest {
+	} else if c.measured > c.bare() {
 		each := (b.Commit - c.measured) / time.Duration(b.Commands-1)
-		c.measured = max(c.quickest, c.measured-each)
+		c.measured = max(c.bare(), c.measured-each)
 	}
+}
+
+// bare returns c.quickest without the work of a command. After a start under load, no Commit without one may come.
+func (c *commits) bare() time.Duration {
+	const harmless = patientPlenty / windowPauses // at most doubles a batch
+	if !c.sawEmpty && c.work.n > 0 && c.quickest > harmless {
+		return max(harmless, c.quickest-c.work.low())
+	}
+	return c.quickest
 }
 
 // plateau describes the last batches in a row of which no Commit has taken over twice as long as another.

@@ -48,6 +48,17 @@ func TestBatchSizesTellASlowDiskFromDearCommands(t *testing.T) {
 	}
 }
 
+// The first Commit has one command, and takes 120 ms. All later ones have more.
+func TestLargerBatchesExplainTheFirstCommit(t *testing.T) {
+	for _, disk := range []time.Duration{20 * ms, 70 * ms, 120 * ms} {
+		var m Meter
+		for _, b := range batchesOf(disk, 120*ms-disk, slices.Concat([]int{1}, slices.Repeat([]int{21}, 12))...) {
+			m.Note(b)
+		}
+		assert.InDelta(t, disk, m.Cost().Pause, float64(5*ms))
+	}
+}
+
 // The Commit of one command takes 300 ms. That may be its own work, if earlier commands have worked in Commit.
 func TestOneSlowCommitProvesASlowDiskOnlyIfCommandsAreCheap(t *testing.T) {
 	for name, test := range map[string]struct {

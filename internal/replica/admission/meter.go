@@ -18,7 +18,7 @@ type Cost struct {
 	Mean, Low time.Duration
 	// Recent charges the last few commands with all their time in Apply and Commit, and Last those of the last batch.
 	Recent, Last time.Duration
-	// RecentWork is like Recent, but leaves out the Pause.
+	// RecentWork is like Recent, but leaves out the Pause. A few cheap commands do not outweigh a large batch of dear ones.
 	RecentWork time.Duration
 	// Pause is the time of a batch that fewer commands would not shorten. LowPause is the least that it plausibly is.
 	Pause, LowPause time.Duration
@@ -67,7 +67,11 @@ func (m *Meter) Note(b Batch) {
 	last := int64(b.Apply+b.Commit) / commands
 	m.last.Store(last)
 	m.recent.Add((last - int64(unknownCost) - m.recent.Load()) * min(commands, fewCommands) / fewCommands)
-	m.recentWork.Add((int64(work)/commands - m.recentWork.Load()) * min(commands, fewCommands) / fewCommands)
+	change, span := int64(work)/commands-m.recentWork.Load(), int64(fewCommands)
+	if change < 0 {
+		span = max(span, m.batch.Load())
+	}
+	m.recentWork.Add(change * min(commands, span) / span)
 	m.batch.Store(max(commands, m.batch.Load()*7/8))
 	m.measured.Store(min(manyCommands, m.measured.Load()+commands))
 }

@@ -36,6 +36,25 @@ func TestMeterEstimates(t *testing.T) {
 	}
 }
 
+func TestRecentWorkFallsOnlyAfterEnoughCheapCommands(t *testing.T) {
+	dear := func(commands int) Batch { return Batch{Commands: commands, Apply: times(commands, 100*ms)} }
+	for name, test := range map[string]struct {
+		batches []Batch
+		want    time.Duration
+	}{
+		"a few after a small batch":   {[]Batch{dear(16), {Commands: 20}}, 0},
+		"a few after a large one":     {[]Batch{dear(200), {Commands: 20}}, 90 * ms},
+		"as many":                     {[]Batch{dear(200), {Commands: 200}}, 0},
+		"a few dear ones count fully": {[]Batch{{Commands: 200}, dear(16)}, 100 * ms},
+	} {
+		var m Meter
+		for _, b := range test.batches {
+			m.Note(b)
+		}
+		assert.Equal(t, test.want, m.Cost().RecentWork, name)
+	}
+}
+
 func TestBatchEndsBeforeADeadline(t *testing.T) {
 	for name, test := range map[string]struct {
 		pause time.Duration

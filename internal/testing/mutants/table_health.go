@@ -256,7 +256,7 @@ var tableHealth = []Mutant{
 		Number: "368h", Name: "one-dear-command-passes-for-a-slow-disk", File: "internal/replica/admission/commits.go",
 		Change:   "The work of a command that had a Commit to itself counts as the disk's time, for as long as an import goes on.",
 		Expected: rules(Progress),
-		Old:      `} else if c.measured > c.quickest {`,
+		Old:      `} else if c.measured > c.bare() {`,
 		New:      `} else if false {`,
 	},
 	{

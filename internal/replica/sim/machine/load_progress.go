@@ -195,7 +195,7 @@ func (r *loadRun) checkProgress() {
 		return
 	}
 	minute, busyPercent := r.now/minuteSteps, int(100*p.importWork/time.Minute)
-	quickImport := p.importSteps == minuteSteps && r.slowest <= quickCommit
+	quickImport := p.importSteps == minuteSteps && r.meanWork > 0 && r.slowest <= quickCommit
 	switch {
 	case p.failed > mostFailedCalls && 100*p.failed > mostFailedPercent*p.judged:
 		r.failIn(r.group, simrule.Progress, "in minute %d, %d of %d calls have failed, although their timeouts were long enough: %v",

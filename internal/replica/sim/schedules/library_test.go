@@ -9,6 +9,38 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "a few cheap commands do not hide what the last batch of an import has cost",
+		undo:   replace("internal/replica/admission/meter.go", `if change < 0 {`, `if false {`),
+		breaks: mutants.Progress,
+		schedule: `seed 12060676, 1 members, snapshots after 93014 bytes
+0 work 1 146 2
+21199 users 0 7 25
+26382 commits 0 826 0
+46059 import 1 187 0
+46059 users 0 1 99
+46059 timeout 0 0 2384
+54001 load-ends 0 0 0`,
+	},
+	{
+		name:   "one dear command does not pass for a slow disk after a restart",
+		undo:   replace("internal/replica/admission/commits.go", `!c.sawEmpty && `, `false && `),
+		breaks: mutants.Progress,
+		schedule: `seed 17001382, 1 members, snapshots after 29768 bytes
+0 work 1 102 1
+0 commits 0 20 0
+0 import 1 110 0
+0 users 1 1 96
+0 timeout 0 0 993
+18569 import 1 55 0
+18569 users 0 1 65
+18569 timeout 0 0 297
+40116 import 1 130 0
+40116 users 0 1 63
+40116 timeout 0 0 0
+47593 power 1 1 187
+60000 load-ends 0 0 0`,
+	},
+	{
 		name:   "a new leader whose first entry reaches only one follower hands over",
 		undo:   replace("internal/replica/health/leader.go", `m.Match > 0 || !s.of(m.ID).atFault`, `m.Match > 0`),
 		breaks: mutants.Progress,
