@@ -130,7 +130,7 @@ func (r *Round) outrunsOthers(c Command, window time.Duration) bool {
 	if unproved := b.own+b.proposed > 8*(fewCommands+b.Measured); unproved {
 		return true
 	}
-	behind := between(r.gate.hurry.lagging.limit(b.Index, b.Now), b.Index)
+	behind := between(r.gate.hurry.lagging.reached(b.Machine), b.Index)
 	isBurst := r.crowd > usualTimeout/2
 	return isBurst && behind > 0 && times(behind+b.entriesWith(0), b.Mean) > window
 }

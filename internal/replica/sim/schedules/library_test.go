@@ -9,6 +9,17 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "an import does not wait for a member that has long finished its batch",
+		undo:   replace("internal/replica/admission/hurry.go", `lagging.reached(b.Machine)`, `lagging.limit(b.Index, b.Now)`),
+		breaks: mutants.Progress,
+		schedule: `seed 12065576, 3 members, snapshots after 14065 bytes
+0 work 0 22 0
+28191 import 1 140 0
+28191 users 0 1 82
+28191 timeout 0 0 25
+36001 load-ends 0 0 0`,
+	},
+	{
 		name:   "a few cheap commands do not hide what the last batch of an import has cost",
 		undo:   replace("internal/replica/admission/meter.go", `if change < 0 {`, `if false {`),
 		breaks: mutants.Progress,
