@@ -9,6 +9,14 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "two members that fail to write snapshots for different reasons each get advice that helps",
+		undo:   replace("internal/replica/health/signs.go", `noSnapshot + "; most`, `"most`),
+		breaks: mutants.Advice,
+		schedule: `seed 12067922, 3 members, snapshots after 3340 bytes, 2 groups, idle groups rest, with lasting faults
+0 stuck-snapshot 3 64 1000000 group 1
+1 no-snapshots 0 35 1000000 group 1`,
+	},
+	{
 		name:   "an import does not wait for a member that has long finished its batch",
 		undo:   replace("internal/replica/admission/hurry.go", `lagging.reached(b.Machine)`, `lagging.limit(b.Index, b.Now)`),
 		breaks: mutants.Progress,
