@@ -123,7 +123,7 @@ func TestLeadLastsBesideASlowFollower(t *testing.T) {
 			c := newCluster(t, 3)
 			require.NoError(t, c.Member(1).Lead(within(t, time.Minute), 1))
 			time.Sleep(30 * tick)
-			c.SlowDisk(3, 20*tick)
+			c.SlowDisk(3, 40*tick)
 			defer c.SlowDisk(3, 0)
 			time.Sleep(phase * 26 * tick / 10)
 			require.NoError(t, c.Member(2).Lead(within(t, time.Minute), 2))
