@@ -9,8 +9,9 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
-		name:   "two members that fail to write snapshots for different reasons each get advice that helps",
-		undo:   replace("internal/replica/health/signs.go", `noSnapshot + "; most`, `"most`),
+		name: "two members that fail to write snapshots for different reasons each get advice that helps",
+		undo: replace("internal/replica/health/signs.go", `return cmp.Or(sharedRemedies[remedy], remedy)`,
+			`return strings.TrimPrefix(cmp.Or(sharedRemedies[remedy], remedy), noSnapshot+"; ")`),
 		breaks: mutants.Advice,
 		schedule: `seed 12067922, 3 members, snapshots after 3340 bytes, 2 groups, idle groups rest, with lasting faults
 0 stuck-snapshot 3 64 1000000 group 1
