@@ -70,8 +70,17 @@ type Persistent interface {
 	// after it.
 	//
 	// After an error of Sync or Commit, the system may have dropped data, and still let the next fsync succeed. So the
-	// member then stores the whole state in its snapshots, until a restart has restored one. See [ErrSafeToRetry].
+	// member then stores the whole state in its snapshots, until a restart has restored one. It does so, too, if its
+	// process was killed during Sync. See [ErrSafeToRetry] and [Rewriter].
 	Sync() error
+}
+
+// Rewriter is implemented by a [Persistent] state machine that needs no help after its process was killed during Sync.
+// Such an fsync may have failed unseen. So at each start, the state machine must discard, or write again, all data that
+// no successful Sync has covered.
+type Rewriter interface {
+	// RewritesUnsynced only declares that. It is never called.
+	RewritesUnsynced()
 }
 
 // Pinner is implemented by a Persistent state machine that can cheaply keep a point-in-time view of its state. This

@@ -4,6 +4,7 @@ package replica_test
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -39,6 +40,8 @@ type cached struct {
 	// These are the results of the methods.
 	syncErr, commitErr, restoreErr, appliedErr, writeErr error
 	snapshots, restores                                  int
+	// inSync is called before Sync returns.
+	inSync func()
 }
 
 func (c *cached) with(f func()) { c.mu.Lock(); defer c.mu.Unlock(); f() }
@@ -83,7 +86,12 @@ func (c *cached) Commit(index uint64) (err error) {
 var errBusy = fmt.Errorf("the database is busy: %w", replica.ErrSafeToRetry)
 
 func (c *cached) Sync() (err error) {
+	inSync := func() {}
+	defer func() { inSync() }()
 	c.with(func() {
+		if c.inSync != nil {
+			inSync, c.inSync = c.inSync, nil
+		}
 		if err = c.syncErr; err == nil {
 			for _, index := range c.dirty {
 				c.disk[index] = c.cache[index]
@@ -132,18 +140,24 @@ type cachedCluster struct {
 	total    int
 }
 
-// newCachedCluster has one command that no member has synced.
 func newCachedCluster(t *testing.T, n int, pins bool) *cachedCluster {
+	return newClusterOfCached(t, n, func(m *cached) summing {
+		if pins {
+			return cachedPinner{m}
+		}
+		return m
+	})
+}
+
+// newClusterOfCached has one command that no member has synced.
+func newClusterOfCached(t *testing.T, n int, wrap func(*cached) summing) *cachedCluster {
 	c, byDir := &cachedCluster{t: t, machines: map[uint64]*cached{}}, map[string]*cached{}
 	c.Cluster = rafttest.NewCluster(t, n, func(dir string) summing {
 		if byDir[dir] == nil {
 			byDir[dir] = &cached{cache: map[uint64]int{}, disk: map[uint64]int{}}
 			c.machines[uint64(len(byDir))] = byDir[dir]
 		}
-		if pins {
-			return cachedPinner{byDir[dir]}
-		}
-		return byDir[dir]
+		return wrap(byDir[dir])
 	}, func(cfg *replica.Config) { cfg.Tick = 5 * tick })
 	c.add()
 	return c
@@ -180,17 +194,26 @@ func (c *cachedCluster) compact(want error) {
 	require.Equal(c.t, want == nil, statusOf(c.Member(1)).FirstIndex > first, "the log is compacted")
 }
 
-// restart ends all processes at once. A power failure also drops the caches.
+// restart ends all processes at once.
 func (c *cachedCluster) restart(power bool, meanwhile func(id uint64)) {
 	for id := range c.machines {
-		if power {
-			c.Crash(id)
-			m := c.machines[id]
-			m.with(func() { m.cache, m.dirty = maps.Clone(m.disk), nil })
-		} else {
-			c.Kill(id)
-		}
+		c.end(id, power)
 	}
+	c.startAll(meanwhile)
+}
+
+// end ends a process. A power failure also drops the cache.
+func (c *cachedCluster) end(id uint64, power bool) {
+	if !power {
+		c.Kill(id)
+		return
+	}
+	c.Crash(id)
+	m := c.machines[id]
+	m.with(func() { m.cache, m.dirty = maps.Clone(m.disk), nil })
+}
+
+func (c *cachedCluster) startAll(meanwhile func(id uint64)) {
 	for id := range uint64(len(c.machines)) {
 		if meanwhile != nil {
 			meanwhile(id + 1)
@@ -465,33 +488,146 @@ func TestRebootLetsTheOperatorForgetAFailedSync(t *testing.T) {
 	})
 }
 
+// restartWithFaults lets the files directly in the directory of member 1 fail. `fault` gets no kind for an Open.
+func (c *cachedCluster) restartWithFaults(log *logText, fault func(memfs.OpKind) error) {
+	require.NoError(c.t, c.Stop(1))
+	onMarks := func(op memfs.Op) error {
+		if filepath.Dir(op.Name) == c.Dir(1) && filepath.Base(op.Name) != "snapshots" {
+			return fault(op.Kind)
+		}
+		return nil
+	}
+	c.Disk(1).Fault, c.Disk(1).OpenFault = onMarks, func(name string) error { return onMarks(memfs.Op{Name: name}) }
+	c.Start(1, func(cfg *replica.Config) { cfg.Logger = slog.New(slog.NewTextHandler(log, nil)) })
+	c.add()
+	time.Sleep(time.Minute)
+}
+
+func failIf(broken *atomic.Bool) func(memfs.OpKind) error {
+	return func(memfs.OpKind) error {
+		if broken.Load() {
+			return syscall.EIO
+		}
+		return nil
+	}
+}
+
+func TestFailedSyncThatTheDirectoryCannotRecordLosesNoCommand(t *testing.T) {
+	t.Parallel()
+	for name, before := range map[string]bool{"the directory fails before": true, "it fails meanwhile": false} {
+		runInBubble(t, name, func(t *testing.T) {
+			var broken atomic.Bool
+			c := newCachedCluster(t, 1, false)
+			c.restartWithFaults(&logText{}, failIf(&broken))
+			broken.Store(before)
+			c.set(func(m *cached) { m.inSync = func() { broken.Store(true) } })
+			c.failSyncs(syscall.EIO)
+			c.restart(false, func(uint64) {
+				broken.Store(false)
+				c.set(func(m *cached) { m.syncErr, m.inSync = nil, nil })
+			})
+			c.compact(nil)
+			c.restart(true, nil)
+			c.add()
+			c.requireUsual()
+		})
+	}
+}
+
+// interruptSyncs ends all processes before their Sync has returned `err`.
+func (c *cachedCluster) interruptSyncs(err error, power bool, meanwhile func(id uint64)) {
+	var ending sync.WaitGroup
+	hangs := make(chan struct{})
+	c.set(func(m *cached) { m.syncErr, m.inSync = err, func() { <-hangs } })
+	for id := range c.machines {
+		require.ErrorIs(c.t, c.Member(id).Snapshot(within(c.t, time.Second)), context.DeadlineExceeded)
+	}
+	for id := range c.machines {
+		ending.Go(func() { c.end(id, power) })
+	}
+	synctest.Wait()
+	close(hangs)
+	ending.Wait()
+	c.set(func(m *cached) { m.syncErr = nil })
+	c.startAll(meanwhile)
+}
+
+func TestKillDuringAFailingSyncLosesNoCommand(t *testing.T) {
+	t.Parallel()
+	for _, members := range []int{1, 3} {
+		for _, full := range []bool{false, true} {
+			runInBubble(t, fmt.Sprint(members, full), func(t *testing.T) {
+				var noRoom atomic.Bool
+				c := newCachedCluster(t, members, false)
+				c.restartWithFaults(&logText{}, func(kind memfs.OpKind) error {
+					if kind == memfs.Write && noRoom.Load() {
+						return syscall.ENOSPC
+					}
+					return nil
+				})
+				noRoom.Store(full)
+				c.interruptSyncs(syscall.EIO, false, func(uint64) { noRoom.Store(false) })
+				c.restart(false, nil)
+				c.compact(nil)
+				assert.Contains(t, statusOf(c.Member(1)).Notice, "was interrupted")
+				c.restart(true, nil)
+				c.add()
+				c.requireUsual()
+			})
+		}
+	}
+}
+
+type cachedRewriter struct{ *cached }
+
+func (cachedRewriter) RewritesUnsynced() {}
+
+func TestTwinsOfAKillDuringSyncNeedNoWholeSnapshot(t *testing.T) {
+	t.Parallel()
+	for name, twin := range map[string]func(*testing.T) *cachedCluster{
+		"a kill after Sync": func(t *testing.T) *cachedCluster {
+			c := newCachedCluster(t, 3, false)
+			c.compact(nil)
+			c.restart(false, nil)
+			return c
+		},
+		"a power failure": func(t *testing.T) *cachedCluster {
+			c := newCachedCluster(t, 3, false)
+			c.interruptSyncs(syscall.EIO, true, nil)
+			return c
+		},
+		"a Rewriter": func(t *testing.T) *cachedCluster {
+			c := newClusterOfCached(t, 3, func(m *cached) summing { return cachedRewriter{m} })
+			c.interruptSyncs(nil, false, nil)
+			return c
+		},
+	} {
+		runInBubble(t, name, func(t *testing.T) { twin(t).requireUsual() })
+	}
+}
+
 // The next process cannot know of such a failure. The twin needs no reboot, because its directory works again in time.
-func TestMemberAsksForARebootIfItCannotRecordAFailedSync(t *testing.T) {
-	for name, recovers := range map[string]bool{"the directory keeps failing": false, "it recovers": true} {
+func TestMemberAsksForARebootIfItCannotRecordAFailedCommit(t *testing.T) {
+	for name, recovers := range map[string]bool{"the directory keeps failing": false, "it fails only once": true} {
 		runInBubble(t, name, func(t *testing.T) {
 			var log logText
 			var broken atomic.Bool
 			c := newCachedCluster(t, 1, false)
-			require.NoError(t, c.Stop(1))
-			refuseMarks := func(name string) error {
-				if broken.Load() && filepath.Dir(name) == c.Dir(1) && filepath.Base(name) != "snapshots" {
-					return syscall.EIO
-				}
-				return nil
-			}
-			c.Disk(1).OpenFault, c.Disk(1).Fault = refuseMarks, func(op memfs.Op) error { return refuseMarks(op.Name) }
-			c.Start(1, func(cfg *replica.Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
-			c.add()
-			time.Sleep(time.Minute)
+			c.restartWithFaults(&log, func(kind memfs.OpKind) error {
+				defer func() { broken.CompareAndSwap(recovers && kind == memfs.Rename, false) }()
+				return failIf(&broken)(kind)
+			})
 			broken.Store(true)
-			c.failSyncs(syscall.EIO)
-			broken.Store(!recovers)
+			c.set(func(m *cached) { m.commitErr = syscall.EIO })
+			_, err := c.Member(1).Do(within(t, time.Minute), 1)
+			require.ErrorIs(t, err, replica.ErrUnknownOutcome)
+			c.total++
 			_ = c.Stop(1)
 			require.Equal(t, !recovers, strings.Contains(log.String(), "reboot the server"), log.String())
 
 			broken.Store(false)
 			c.set(func(m *cached) {
-				if m.syncErr = nil; !recovers {
+				if m.commitErr = nil; !recovers {
 					m.cache = maps.Clone(m.disk) // the reboot
 				}
 			})

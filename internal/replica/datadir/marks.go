@@ -30,10 +30,6 @@ const (
 	MarkRepairing = "mending"
 	// MarkFlawed: the member serves, but its machine has yet to find its whole state good. Only Inspect reads it.
 	MarkFlawed = "flawed"
-	// MarkUnsynced: the machine's files may lack commits, although they seem to have them (see package runner).
-	MarkUnsynced = "unsynced"
-	// MarkResynced: a Sync may have succeeded since, so not even a reboot shows what those files lack.
-	MarkResynced = "unsynced-retried"
 )
 
 // Dir returns the directory that holds the marks.
@@ -46,21 +42,30 @@ func (m Marks) Path(kind string) string {
 
 // Read returns the cause in a mark, or nil if there is no such mark.
 func (m Marks) Read(kind string) (cause, err error) {
+	line, exists, err := m.firstLine(kind)
+	if !exists {
+		return nil, err
+	}
+	if len(line) == 0 {
+		return errors.New("the corruption was detected before the last restart"), nil
+	}
+	return oldtext.MarkerError(string(line)), nil
+}
+
+// firstLine leaves out the zeros that a power failure may put into a file.
+func (m Marks) firstLine(kind string) (line []byte, exists bool, _ error) {
 	text, err := disk.ReadFile(m.me.fs, m.Path(kind))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+		return nil, false, nil
 	}
 	if failed, ok := errors.AsType[*fs.PathError](err); ok {
 		err = failed.Err // the mark may not exist, and its name would suggest damage
 	}
 	if err != nil {
-		return nil, fmt.Errorf("replica: looking for the marker files %s: %w", m.Path("*"), err)
+		return nil, false, fmt.Errorf("replica: looking for the marker files %s: %w", m.Path("*"), err)
 	}
-	line, _, _ := bytes.Cut(text, []byte("\n"))
-	if line = bytes.Trim(line, "\x00"); len(line) == 0 {
-		return errors.New("the corruption was detected before the last restart"), nil
-	}
-	return oldtext.MarkerError(string(line)), nil
+	line, _, _ = bytes.Cut(text, []byte("\n"))
+	return bytes.Trim(line, "\x00"), true, nil
 }
 
 // Has reports whether a mark is known to exist.
@@ -111,5 +116,5 @@ func (m Marks) Clear(kind string) error {
 // ClearAll removes the marks of all kinds.
 func (m Marks) ClearAll() error {
 	return errors.Join(m.Clear(MarkCorrupt), m.Clear(MarkRepairing), m.Clear(MarkFlawed), m.Clear(MarkComparing),
-		m.Clear(markFindings), m.Clear(MarkResynced), m.Clear(MarkUnsynced))
+		m.Clear(markFindings), m.ClearUnsynced())
 }

@@ -11,7 +11,7 @@ func (e *Engine) SetUnsynced(g *Group, unsynced bool) {
 	e.touch(g)
 }
 
-const unsyncedText = "files may lack commits, because its Sync or Commit has failed; snapshots now hold the whole state, " +
+const unsyncedText = "files may lack commits, because its Sync or Commit has failed or was interrupted; snapshots now hold the whole state, " +
 	"and need that much disk space: check the disk, and restart the member after its next snapshot"
 
 func (g *Group) warnOfUnsynced() {

@@ -38,7 +38,11 @@ func (s *Stored) Replay(r Replay) error {
 	if err != nil {
 		return err
 	}
-	distrusted := repairing != nil || s.me.Marks(0).Has(datadir.MarkUnsynced)
+	unsynced, err := s.me.Marks(0).Unsynced()
+	if err != nil {
+		return err
+	}
+	distrusted := repairing != nil || unsynced != nil
 	r.Committed = max(r.Committed, r.Applied)
 	for _, info := range slices.Backward(usable) {
 		r.Committed = max(r.Committed, info.Index)

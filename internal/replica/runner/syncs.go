@@ -14,20 +14,23 @@ import (
 // A restart of the process changes nothing about that. So once Sync or Commit has failed, the machine's files never
 // again stand in for the log, until Restore has written them anew:
 //
-//   - The mark markUnsynced remembers the failure.
+//   - The mark MarkUnsynced remembers the failure. The process may end before it can write that mark, or even see the
+//     error. So each Sync is marked in advance, and counts as failed until it has succeeded.
 //   - Each snapshot holds the whole state, like that of a machine in memory. Only these let the log be compacted.
 //   - Once Sync works again, a start restores such a snapshot, and then removes the mark.
 //
 // Until another Sync succeeds, the files are no worse than after any crash: Applied names a commit that they wholly have.
 // Afterwards, it may lie beyond the dropped data. So Sync is called again only once a whole snapshot is durable, and
-// markResynced says so in advance. A start that finds that mark without such a snapshot treats the state as corrupt.
+// MarkResynced says so in advance. A start that finds that mark without such a snapshot treats the state as corrupt.
 //
 // The member goes on serving meanwhile, because a full disk may strike all members at once.
+//
+// Commit is not marked in advance. Under load, most kills would strike in it, and it promises no durability.
 
 // unsynced describes the failure after which the machine's files may lack commits.
 type unsynced struct {
 	cause error
-	// marked: markUnsynced is durable. resynced: so is markResynced.
+	// marked: MarkUnsynced is durable. resynced: so is MarkResynced.
 	marked, resynced atomic.Bool
 	// hasWhole: so is a snapshot with the whole state.
 	hasWhole atomic.Bool
@@ -43,7 +46,7 @@ func (r *Runner) unsynced() *unsynced {
 
 // readUnsynced learns at a start whether an earlier process has seen a failure.
 func (r *Runner) readUnsynced() error {
-	cause, err := r.marks.Read(datadir.MarkUnsynced)
+	cause, err := r.marks.Unsynced()
 	if cause != nil && r.disk != nil {
 		u := &unsynced{cause: cause}
 		cause, err = r.marks.Read(datadir.MarkResynced)
@@ -82,7 +85,7 @@ func (r *Runner) forgetUnsynced() error {
 		return nil
 	}
 	r.unsynced().resynced.Store(false)
-	if err := errors.Join(r.marks.Clear(datadir.MarkResynced), r.marks.Clear(datadir.MarkUnsynced)); err != nil {
+	if err := r.marks.ClearUnsynced(); err != nil {
 		r.unsynced().marked.Store(false)
 		return err
 	}
@@ -94,7 +97,25 @@ func (r *Runner) forgetUnsynced() error {
 }
 
 // callSync calls Sync. After an earlier failure, its success proves nothing.
-func (r *Runner) callSync() error { return r.noteFailedWrite(call("Sync", r.disk.Sync)) }
+func (r *Runner) callSync() error {
+	if r.unsynced() == nil && !has[rewriter](r.disk.Persistent) {
+		defer r.endSync()
+		if err := r.marks.BeginSync(); err != nil {
+			return err
+		}
+	}
+	return r.noteFailedWrite(call("Sync", r.disk.Sync))
+}
+
+// endSync removes the mark of a Sync, unless only that remembers a failure.
+func (r *Runner) endSync() {
+	if r.markUnsynced() == nil {
+		_ = r.marks.EndSync() // the next Sync tries again, and a start errs on the safe side
+	}
+}
+
+// rewriter has the method that replica.Rewriter adds.
+type rewriter interface{ RewritesUnsynced() }
 
 // syncFiles returns nil if the machine's files durably hold all earlier commits.
 func (r *Runner) syncFiles() error {
@@ -130,7 +151,7 @@ func (r *Runner) sync(info *base.SnapshotInfo) error {
 }
 
 // savedWhole is called when a snapshot with the whole state has its name. Only the first one since a failure precedes its Sync.
-// Otherwise a crash between the two would leave markResynced without a snapshot. The file stays after an error, for the next attempts.
+// Otherwise a crash between the two would leave MarkResynced without a snapshot. The file stays after an error, for the next attempts.
 func (r *Runner) savedWhole() error {
 	u := r.unsynced()
 	if u == nil || u.resynced.Load() {
@@ -161,7 +182,7 @@ func (r *Runner) resync(u *unsynced) error {
 }
 
 var errNoRewrite = base.AsDataLoss(fmt.Errorf("%w or missing, and the state machine's files may lack commits, because its "+
-	"Sync or Commit has failed (if you know that they are complete, delete replica.unsynced-* in the data directory)", base.ErrSnapshotCorrupt))
+	"Sync or Commit has failed or was interrupted (if you know that they are complete, delete replica.unsynced-* in the data directory)", base.ErrSnapshotCorrupt))
 
 // prepareRewrite is called at a start that has a whole snapshot, with the error of Applied. It reports whether to restore
 // that snapshot. While Sync keeps failing, the files count as after any crash, because Restore would fail on that disk too.

@@ -76,6 +76,7 @@ func (h *syncedHost) hasSnapshot(index uint64) bool {
 
 func TestSyncs(t *testing.T) {
 	const saved = "write s/*.snap.tmp, sync s/*.snap.tmp, rename s/*.snap.tmp, sync directory s"
+	const synced = "write replica.unsynced-pending-0, sync directory machine, remove replica.unsynced-pending-0, sync directory .?, "
 	cause := errors.New("a bad block")
 	cases := map[string]syncs.Case{}
 	for name, tt := range map[string]struct {
@@ -102,21 +103,21 @@ func TestSyncs(t *testing.T) {
 				h.resume(h.corruption.Load(), &engine.Resumption{Log: h.log.Group(0), Last: 1})
 				return failedUnless(h.Corruption() == nil)
 			},
-			steps: "sync directory machine, rename replica.damaged-0, write replica.flawed-0, sync replica.flawed-0?, sync directory .",
+			steps: synced + "rename replica.damaged-0, write replica.flawed-0, sync replica.flawed-0?, sync directory .",
 		},
 		"a stateless snapshot follows the machine": {
 			do: func(h *syncedHost) error {
 				_, err := h.saveStateless(*h.info)
 				return err
 			},
-			steps: "sync directory machine, " + saved,
+			steps: synced + saved,
 		},
 		"a snapshot sheds its state after the machine has it": {
 			do: func(h *syncedHost) error {
 				_, err := h.shed(h.info)
 				return err
 			},
-			steps: "sync directory machine, " + saved,
+			steps: synced + saved,
 		},
 		"the substitute for a lost snapshot follows the machine": {
 			do: func(h *syncedHost) error {
@@ -125,7 +126,7 @@ func TestSyncs(t *testing.T) {
 				require.NoError(h.t, err)
 				return failedUnless(h.hasSnapshot(1))
 			},
-			steps: "remove s/*.snap, sync directory machine, " + saved + "?",
+			steps: "remove s/*.snap, " + synced + saved + "?",
 		},
 	} {
 		cases[name] = syncs.Case{Steps: tt.steps, Prepare: func(t *testing.T, files *memfs.FS) func() error {

@@ -129,6 +129,14 @@ var tableRepair = []Mutant{
 		Also:     []Replacement{{"internal/replica/runner/syncs.go", `if !u.hasWhole.Load() {`, `if false {`}},
 	},
 	{
+		Number: "214g", Name: "kill-hides-a-failed-sync", File: "internal/replica/runner/syncs.go",
+		Test:     "TestKillDuringAFailingSyncLosesNoCommand",
+		Change:   "A Sync is not marked in advance. A process that ends in a failing one leaves files that the next one trusts.",
+		Expected: rules(Recovery),
+		Old:      `if r.unsynced() == nil && !has[rewriter](r.disk.Persistent) {`,
+		New:      `if false {`,
+	},
+	{
 		Number: "212a", Name: "damaged-majority-keeps-its-limit", File: "internal/replica/engine/repairing.go",
 		Change:   "Damaged members refuse entries beyond their limit, even if the majority needs them and no snapshot is in sight.",
 		Expected: rules(Recovery),

@@ -1,0 +1,59 @@
+package datadir
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/raft/raft/internal/sys/oserr"
+)
+
+// The marks of a failed Sync or Commit. Package runner explains them.
+const (
+	// MarkUnsynced: the machine's files may lack commits, although they seem to have them.
+	MarkUnsynced = "unsynced"
+	// MarkResynced: a Sync may have succeeded since, so not even a reboot shows what those files lack.
+	MarkResynced = "unsynced-retried"
+	// markSyncing: a Sync has begun, and is not known to have succeeded. It counts only with content, which is never synced.
+	// So a power failure usually ends it, together with the cache that could hide a failure.
+	markSyncing = "unsynced-pending"
+	// markSyncingFull stands in for markSyncing on a disk without room for content.
+	markSyncingFull = "unsynced-pending-full"
+)
+
+var errInterrupted = errors.New("a process has ended without recording the result of the state machine's Sync")
+
+// BeginSync makes Unsynced report a failure to the next process, unless EndSync follows. After an error, Sync must not run.
+func (m Marks) BeginSync() error {
+	f, err := m.me.fs.Open(m.Path(markSyncing), true)
+	if err == nil {
+		if _, err = f.WriteAt([]byte("1"), 0); errors.Join(err, f.Close()) != nil {
+			err = oserr.RetryInUse(func() error { return m.me.fs.Rename(m.Path(markSyncing), m.Path(markSyncingFull)) })
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("replica: %w", err)
+	}
+	return nil
+}
+
+// EndSync undoes BeginSync, also a failed one.
+func (m Marks) EndSync() error { return errors.Join(m.Clear(markSyncing), m.Clear(markSyncingFull)) }
+
+// Unsynced returns why the machine's files may lack commits, or nil.
+func (m Marks) Unsynced() (cause, err error) {
+	if cause, err = m.Read(MarkUnsynced); cause != nil || err != nil {
+		return cause, err
+	}
+	content, _, err := m.firstLine(markSyncing)
+	_, full, fullErr := m.firstLine(markSyncingFull)
+	if len(content) > 0 || full {
+		return errInterrupted, nil
+	}
+	return nil, cmp.Or(err, fullErr)
+}
+
+// ClearUnsynced removes all these marks.
+func (m Marks) ClearUnsynced() error {
+	return errors.Join(m.Clear(MarkResynced), m.EndSync(), m.Clear(MarkUnsynced))
+}
