@@ -578,6 +578,75 @@ func TestKillDuringAFailingSyncLosesNoCommand(t *testing.T) {
 	}
 }
 
+// The member has had no time to mark the damage.
+func TestKillAfterASyncThatReportedDamageLosesNoCommand(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCachedCluster(t, 3, false)
+		time.Sleep(time.Minute)
+		m, failed := c.machines[3], make(chan struct{})
+		m.with(func() { m.syncErr, m.inSync = errRot, func() { close(failed) } })
+		c.SlowDisk(3, 10*time.Millisecond)
+		go func() { _ = c.Member(3).Snapshot(within(t, time.Second)) }()
+		<-failed
+		time.Sleep(time.Millisecond)
+		c.Kill(3)
+		c.SlowDisk(3, 0)
+		m.with(func() { m.syncErr = nil })
+		c.Start(3)
+		c.compact(nil)
+		c.restart(true, nil)
+		c.add()
+	})
+}
+
+// A checkpoint does that.
+func TestSyncCanFreeTheRoomOfADiskThatTakesNoFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var full atomic.Bool
+		c := newCachedCluster(t, 1, true)
+		c.restartWithFaults(&logText{}, func(kind memfs.OpKind) error {
+			if full.Load() && (kind == memfs.Create || kind == memfs.Write) {
+				return syscall.ENOSPC
+			}
+			return nil
+		})
+		for range 2 { // the first time uses up the reserve
+			c.add()
+			full.Store(true)
+			c.set(func(m *cached) { m.inSync = func() { full.Store(false) } })
+			require.NoError(t, c.Member(1).Snapshot(within(t, time.Minute)))
+		}
+		c.restart(false, nil)
+		c.requireUsual()
+	})
+}
+
+// Version 0.14 ignores the marks, and replaces the whole snapshots.
+func TestMemberServesAfterAFailedSyncAndARollback(t *testing.T) {
+	t.Parallel()
+	for _, members := range []int{1, 3} {
+		runInBubble(t, fmt.Sprint(members), func(t *testing.T) {
+			c := newCachedCluster(t, members, false)
+			renameMarks := func(from, to string) {
+				c.restart(false, func(id uint64) {
+					for _, name := range []string{"unsynced-0", "unsynced-retried-0"} {
+						require.NoError(t, c.Disk(id).Rename(filepath.Join(c.Dir(id), from+name), filepath.Join(c.Dir(id), to+name)))
+					}
+				})
+			}
+			c.interruptSyncs(nil, false, nil)
+			c.compact(nil)
+			renameMarks("replica.", "ignored.")
+			c.compact(nil)
+			renameMarks("ignored.", "replica.")
+			c.compact(nil)
+			c.restart(true, nil)
+			c.add()
+			c.requireUsual()
+		})
+	}
+}
+
 type cachedRewriter struct{ *cached }
 
 func (cachedRewriter) RewritesUnsynced() {}
@@ -589,6 +658,17 @@ func TestTwinsOfAKillDuringSyncNeedNoWholeSnapshot(t *testing.T) {
 			c := newCachedCluster(t, 3, false)
 			c.compact(nil)
 			c.restart(false, nil)
+			return c
+		},
+		"a mark that could not be removed at once": func(t *testing.T) *cachedCluster {
+			var busy atomic.Bool
+			c := newCachedCluster(t, 1, false)
+			c.restartWithFaults(&logText{}, failIf(&busy))
+			c.set(func(m *cached) { m.inSync = func() { busy.Store(true) } })
+			require.NoError(t, c.Member(1).Snapshot(within(t, time.Minute)))
+			busy.Store(false)
+			require.NoError(t, c.Stop(1))
+			c.Start(1)
 			return c
 		},
 		"a power failure": func(t *testing.T) *cachedCluster {

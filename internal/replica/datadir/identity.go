@@ -87,9 +87,7 @@ func OpenIdentity(files raftlog.FS, dir string, fresh IdentityRecord, log *raftl
 	if i.Get().LogID == 0 {
 		_ = i.update(func(r *IdentityRecord) { r.LogID = log.ID() }) // the disk may be full; the next start tries again
 	}
-	if spare, _ := disk.ReadFile(files, i.path+spareSuffix); len(spare) < spareRoom {
-		i.keepRoom(spareRoom) // the reserved room may be missing after a crash or an upgrade
-	}
+	i.renewSpare() // the reserved room may be missing after a crash or an upgrade
 	return i, nil
 }
 
@@ -214,6 +212,15 @@ func (i *Identity) keepRoom(size int) {
 	if f, err := i.fs.Open(i.path+spareSuffix, true); err == nil {
 		_, _ = f.WriteAt(make([]byte, size+spareRoom), 0)
 		_ = f.Close()
+	}
+}
+
+// renewSpare calls keepRoom unless its file exists.
+func (i *Identity) renewSpare() {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if spare, _ := disk.ReadFile(i.fs, i.path+spareSuffix); len(spare) < spareRoom {
+		i.keepRoom(spareRoom)
 	}
 }
 

@@ -104,13 +104,18 @@ func (i *Identity) giveSpare(name string) error {
 
 // Clear removes a mark durably, if it exists.
 func (m Marks) Clear(kind string) error {
-	err := m.me.fs.Remove(m.Path(kind))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return fmt.Errorf("replica: %w", err)
+	if removed, err := m.remove(kind); !removed {
+		return err
 	}
 	return m.me.fs.SyncDir(m.Dir())
+}
+
+func (m Marks) remove(kind string) (removed bool, _ error) {
+	err := m.me.fs.Remove(m.Path(kind))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false, fmt.Errorf("replica: %w", err)
+	}
+	return err == nil, nil
 }
 
 // ClearAll removes the marks of all kinds.

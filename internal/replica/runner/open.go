@@ -33,6 +33,9 @@ func (r *Runner) open(ctx context.Context, cfg *engine.GroupConfig) error {
 	if err = datadir.ExplainSnapshots(r.files.Path(), err); err != nil && !errors.Is(err, base.ErrSnapshotCorrupt) {
 		return err
 	}
+	if err := r.followRollback(usable); err != nil {
+		return err
+	}
 	if damaged != nil && repairing == nil && r.resumer() != nil {
 		if alone, _ := isAlone(cfg, usable); alone { // openCorrupt reports an error
 			return r.resumeAlone(ctx, cfg, usable, err, r.newCorruption(damaged))
@@ -312,7 +315,7 @@ func (r *Runner) begin(ctx context.Context, usable []*base.SnapshotInfo, log *ra
 			applied, err = r.disk.Applied()
 			return err
 		})
-		rewrites := newestIfWhole(usable) != nil && r.prepareRewrite(err)
+		rewrites := r.prepareRewrite(newestIfWhole(usable), err)
 		if rewrites && isLoss(err) { // the dropped data have left holes
 			applied, err = 0, nil
 		}

@@ -309,7 +309,10 @@ func (r *Runner) Finish(why error) (unmarked error) {
 	r.files.UnpinAll()
 	r.noteApplied()
 	unmarked = r.markUnsynced()
-	_ = r.StoreCorruption() // the engine may have ended before the report
+	unstored := r.StoreCorruption() // the engine may have ended before the report
+	if r.disk != nil && unmarked == nil && unstored == nil {
+		_ = r.marks.EndSync() // if it stays, a start errs on the safe side
+	}
 	r.gate.lock()
 	defer r.gate.unlock()
 	r.readErr = why

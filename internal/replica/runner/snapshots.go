@@ -96,7 +96,7 @@ func (r *Runner) save(g *engine.Group, info *base.SnapshotInfo) {
 			return r.sync(info)
 		})
 		if err == nil && !info.Stateless {
-			err = r.savedWhole()
+			err = r.savedWhole(info.Index)
 		}
 		j.End(err)
 		r.event(func(e *engine.Engine) { e.Saved(g, cmp.Or(saved, info), err) })

@@ -32,8 +32,9 @@ type unsynced struct {
 	cause error
 	// marked: MarkUnsynced is durable. resynced: so is MarkResynced.
 	marked, resynced atomic.Bool
-	// hasWhole: so is a snapshot with the whole state.
+	// hasWhole: so is a snapshot with the whole state, at the index wholeAt.
 	hasWhole atomic.Bool
+	wholeAt  atomic.Uint64
 }
 
 // unsynced returns nil unless the machine's files may lack commits.
@@ -49,11 +50,27 @@ func (r *Runner) readUnsynced() error {
 	cause, err := r.marks.Unsynced()
 	if cause != nil && r.disk != nil {
 		u := &unsynced{cause: cause}
-		cause, err = r.marks.Read(datadir.MarkResynced)
-		u.resynced.Store(cause != nil)
+		resynced, snapshot, err := r.marks.Resynced()
+		u.resynced.Store(resynced)
+		u.wholeAt.Store(snapshot)
 		r.disk.unsynced.Store(u)
+		return err
 	}
 	return err
+}
+
+// followRollback is called at a start. Only version 0.14 writes a snapshot without the state after a whole one that a
+// failure has caused. It has then made the files the only copy, so they must serve for the next whole snapshot.
+func (r *Runner) followRollback(usable []*base.SnapshotInfo) error {
+	u := r.unsynced()
+	if u == nil || !u.resynced.Load() || len(usable) == 0 {
+		return nil
+	}
+	if newest := usable[len(usable)-1]; !newest.Stateless || newest.Index < u.wholeAt.Load() {
+		return nil
+	}
+	u.resynced.Store(false)
+	return r.marks.Clear(datadir.MarkResynced)
 }
 
 // noteFailedWrite is called with each result of Sync and Commit, and returns it. Damage has its own mark.
@@ -81,8 +98,10 @@ func (r *Runner) markUnsynced() error {
 
 // forgetUnsynced is called when a restored state is durable.
 func (r *Runner) forgetUnsynced() error {
-	if r.unsynced() == nil {
+	if r.disk == nil {
 		return nil
+	} else if r.unsynced() == nil {
+		return r.marks.EndSync() // a Sync that has found damage has left its mark
 	}
 	r.unsynced().resynced.Store(false)
 	if err := r.marks.ClearUnsynced(); err != nil {
@@ -97,21 +116,18 @@ func (r *Runner) forgetUnsynced() error {
 }
 
 // callSync calls Sync. After an earlier failure, its success proves nothing.
-func (r *Runner) callSync() error {
+func (r *Runner) callSync() (err error) {
 	if r.unsynced() == nil && !has[rewriter](r.disk.Persistent) {
-		defer r.endSync()
+		defer func() {
+			if !isLoss(err) && r.markUnsynced() == nil { // otherwise only this mark remembers the failure
+				_ = r.marks.EndSync() // the next Sync and the member's end try again
+			}
+		}()
 		if err := r.marks.BeginSync(); err != nil {
 			return err
 		}
 	}
 	return r.noteFailedWrite(call("Sync", r.disk.Sync))
-}
-
-// endSync removes the mark of a Sync, unless only that remembers a failure.
-func (r *Runner) endSync() {
-	if r.markUnsynced() == nil {
-		_ = r.marks.EndSync() // the next Sync tries again, and a start errs on the safe side
-	}
 }
 
 // rewriter has the method that replica.Rewriter adds.
@@ -152,11 +168,12 @@ func (r *Runner) sync(info *base.SnapshotInfo) error {
 
 // savedWhole is called when a snapshot with the whole state has its name. Only the first one since a failure precedes its Sync.
 // Otherwise a crash between the two would leave MarkResynced without a snapshot. The file stays after an error, for the next attempts.
-func (r *Runner) savedWhole() error {
+func (r *Runner) savedWhole(index uint64) error {
 	u := r.unsynced()
 	if u == nil || u.resynced.Load() {
 		return nil
 	}
+	u.wholeAt.Store(index)
 	u.hasWhole.Store(true)
 	if err := r.Corruption(); err != nil {
 		return err
@@ -169,7 +186,7 @@ func (r *Runner) resync(u *unsynced) error {
 	if err := r.markUnsynced(); err != nil {
 		return err
 	}
-	err := r.marks.Write(datadir.MarkResynced, u.cause)
+	err := r.marks.WriteResynced(u.wholeAt.Load())
 	if err == nil {
 		err = r.callSync()
 	}
@@ -184,16 +201,17 @@ func (r *Runner) resync(u *unsynced) error {
 var errNoRewrite = base.AsDataLoss(fmt.Errorf("%w or missing, and the state machine's files may lack commits, because its "+
 	"Sync or Commit has failed or was interrupted (if you know that they are complete, delete replica.unsynced-* in the data directory)", base.ErrSnapshotCorrupt))
 
-// prepareRewrite is called at a start that has a whole snapshot, with the error of Applied. It reports whether to restore
-// that snapshot. While Sync keeps failing, the files count as after any crash, because Restore would fail on that disk too.
-func (r *Runner) prepareRewrite(applied error) (rewrite bool) {
+// prepareRewrite is called at a start, with the newest snapshot if it is whole, and the error of Applied. It reports whether
+// to restore that snapshot. While Sync keeps failing, the files count as after any crash, because Restore would fail on that disk too.
+func (r *Runner) prepareRewrite(whole *base.SnapshotInfo, applied error) (rewrite bool) {
 	u := r.unsynced()
 	switch {
-	case u == nil:
+	case u == nil || whole == nil:
 		return false
 	case u.resynced.Load() || applied != nil:
 		return true
 	}
+	u.wholeAt.Store(whole.Index)
 	err := r.resync(u)
 	return err == nil || isLoss(err)
 }
