@@ -42,8 +42,11 @@ func forHandlers(t *testing.T, test func(*testing.T, servers, load)) {
 func TestOverloadOfClientsThatHangUp(t *testing.T) {
 	tier.LongWithRace(t)
 	forHandlers(t, func(t *testing.T, s servers, l load) {
-		l.Skip, l.Lasts = 10*time.Second, tier.Size[time.Duration](15, 30)*time.Second
 		for _, l.Rate = range tier.Size([]int{150}, []int{65, 150, 500}) {
+			l.Skip, l.Lasts = 10*time.Second, tier.Size[time.Duration](15, 30)*time.Second
+			if l.Rate < 100 { // near the capacity, the order of the goroutines can cost a short run several percent
+				l.Lasts *= 3
+			}
 			got := workload.With(t, s.run(l))
 			share := float64(got.Answered) / 50 / (l.Lasts - l.Skip).Seconds()
 			t.Logf("%d calls a second: %.2f of the capacity", l.Rate, share)

@@ -22,6 +22,9 @@ const (
 
 const patientShare, muchLonger = 4, 4
 
+// afterPatientTurn returns the next Gate.overtaken.
+func afterPatientTurn(overtaken int) int { return overtaken - (patientShare - 1) }
+
 // Rank sets the Rank of each held command. It reports whether they must be arranged.
 func (g *Gate) Rank(commands []Command, now time.Duration) (differ bool) {
 	p := g.leaving.patience(now)
@@ -86,7 +89,7 @@ func (g *Gate) turns(commands []Command) []int {
 	for _, i := range byRank[Pressing] {
 		if overtaken >= patientShare-1 && len(patient) > 0 && !g.catchUp.pauses() { // a command that pauses would hold up the rest
 			turns = append(turns, patient[0])
-			patient, overtaken = patient[1:], 0
+			patient, overtaken = patient[1:], afterPatientTurn(overtaken)
 		}
 		turns = append(turns, i)
 		overtaken++

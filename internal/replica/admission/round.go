@@ -52,9 +52,10 @@ func (r *Round) Judge(c Command) Verdict {
 	}
 	b.waiting--
 	b.proposed++
-	r.overtaken = min(patientShare, r.overtaken+1)
 	if c.Rank == Patient {
-		r.overtaken = 0
+		r.overtaken = max(-b.own-b.proposed, afterPatientTurn(r.overtaken))
+	} else {
+		r.overtaken = min(patientShare-1, r.overtaken+1)
 	}
 	return Propose
 }

@@ -29,6 +29,20 @@ var ofLibrary = []saved{
 36001 load-ends 0 0 0`,
 	},
 	{
+		name:   "a few users do not wait for the turn of an import that has had more than its share",
+		undo:   replace("internal/replica/admission/round.go", `max(-b.own-b.proposed, afterPatientTurn(r.overtaken))`, `0`),
+		breaks: mutants.Progress,
+		schedule: `seed 12085851, 1 members, snapshots after 71300 bytes
+0 work 1 106 0
+0 commits 0 20 0
+0 import 1 123 0
+0 users 0 1 57
+0 timeout 0 0 1736
+995 commits 0 761 0
+2698 power 1 1 363
+18001 load-ends 0 0 0`,
+	},
+	{
 		name:   "a few cheap commands do not hide what the last batch of an import has cost",
 		undo:   replace("internal/replica/admission/meter.go", `if change < 0 {`, `if false {`),
 		breaks: mutants.Progress,
@@ -45,7 +59,7 @@ var ofLibrary = []saved{
 		name:   "one dear command does not pass for a slow disk after a restart",
 		undo:   replace("internal/replica/admission/commits.go", `!c.sawEmpty && `, `false && `),
 		breaks: mutants.Progress,
-		schedule: `seed 17001382, 1 members, snapshots after 29768 bytes
+		schedule: `seed 78, 1 members, snapshots after 29768 bytes
 0 work 1 102 1
 0 commits 0 20 0
 0 import 1 110 0
