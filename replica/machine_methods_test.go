@@ -36,6 +36,7 @@ type (
 	pinInMemory     struct{ basicMachine }
 	keyPinOnDisk    struct{ allOfPersistent }
 	silentResumer   struct{ allOfPersistent }
+	askingRewriter  struct{ allOfPersistent }
 	// namesakes has methods that only share their names with ours.
 	namesakes struct{ basicMachine }
 )
@@ -53,6 +54,7 @@ func (answeringAt) At(replica.Position) bool                  { return true }
 func (otherPreview) Preview(uint64, string)                   {}
 func (pinInMemory) Pin() (io.ReaderAt, int64, func())         { return nil, 0, nil }
 func (keyPinOnDisk) Pin(string)                               {}
+func (askingRewriter) RewritesUnsynced() bool                 { return true }
 func (silentResumer) ResumeDamaged() error                    { return nil }
 func (namesakes) At(int) string                               { return "" }
 func (namesakes) Preview(int) (int, error)                    { return 0, nil }
@@ -74,6 +76,7 @@ func TestOpenRefusesAHalfRightMachine(t *testing.T) {
 		{otherPreview{}, "Preview(index uint64, command int)"},
 		{pinInMemory{}, "has a method Pin, which needs all of replica.Persistent"},
 		{keyPinOnDisk{}, "replica.Pinner needs the signature Pin()"},
+		{askingRewriter{}, "RewritesUnsynced()"},
 		{silentResumer{}, "ResumeDamaged() (uint64, error)"},
 
 		{basicMachine{}, ""},

@@ -61,8 +61,8 @@ func (s *State) disown(why error) {
 
 func (r *Record) refusal() error {
 	return fmt.Errorf("%w: this member bootstrapped a single-member cluster, but %s. If this member belongs to "+
-		"that cluster, replace it: its commands since the bootstrap are lost. Only if the clusters are unrelated, stop any "+
-		"leftover member, correct any wrong name, and call Recover on the directory", base.ErrIdentity, r.Refused)
+		"that cluster, correct its address and Peers, and run raftctl set-aside --former: its commands since the bootstrap "+
+		"are lost. Only if the clusters are unrelated, stop any leftover member, correct any wrong name, and call Recover on the directory", base.ErrIdentity, r.Refused)
 }
 
 // rejectedWithoutLog ends a new member that needs the answer of the host that rejects it.

@@ -1,5 +1,7 @@
 package engine
 
+import "fmt"
+
 // SetUnsynced says whether the files of a machine on disk may lack commits, because its Sync or Commit has failed. As long
 // as they may, its snapshots hold the whole state.
 func (e *Engine) SetUnsynced(g *Group, unsynced bool) {
@@ -12,7 +14,7 @@ func (e *Engine) SetUnsynced(g *Group, unsynced bool) {
 }
 
 const unsyncedText = "files may lack commits, because its Sync or Commit has failed or was interrupted; snapshots now hold the whole state, " +
-	"and need that much disk space: check the disk, and restart the member after its next snapshot"
+	"and need that much disk space: check the disk, let the member take a snapshot (raftctl snapshot), and then restart it"
 
 func (g *Group) warnOfUnsynced() {
 	if g.snapshots.unsynced {
@@ -21,11 +23,11 @@ func (g *Group) warnOfUnsynced() {
 }
 
 // describeUnsynced returns a sentence for Status.Notice, or "". It is no warning, because the member works, and loses nothing.
-func (s *snapshots) describeUnsynced() string {
+func (s *snapshots) describeUnsynced(self uint64) string {
 	if !s.unsynced {
 		return ""
 	}
-	return "On this member, the state machine's " + unsyncedText
+	return fmt.Sprintf("On member %d, the state machine's %s", self, unsyncedText)
 }
 
 // omitsState reports whether the machine's files stand in for the state in a snapshot.

@@ -49,6 +49,10 @@ func optionalMethods[C any](machine any, find FindExtras) []optional {
 		find: func(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("ResumeDamaged") },
 		fits: has[resumer](machine),
 	}, {
+		name: "RewritesUnsynced", signature: "()", of: "Rewriter", needsDisk: true,
+		find: func(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("RewritesUnsynced") },
+		fits: has[rewriter](machine),
+	}, {
 		name: "Digest", signature: "() (func(replica.DigestWriter) error, error)", of: "Digester",
 		find: func(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("Digest") },
 		fits: extras.Digest != nil,
