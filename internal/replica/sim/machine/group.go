@@ -135,7 +135,7 @@ func (g *machineGroup) atRest() bool {
 		case missedRemoval && (m.sim == nil || g.canAsk(m, v)):
 			return false
 		case listed:
-			caughtUp := m.sim != nil && !m.sim.Damaged() && m.sim.Applied() == g.truth.last()
+			caughtUp := m.sim != nil && !m.sim.Ending() && !m.sim.Damaged() && m.sim.Applied() == g.truth.last()
 			agrees := caughtUp && m.sim.View().Lead == v.Lead && maps.Equal(m.sim.View().Members, v.Members)
 			if !agrees {
 				return false

@@ -9,6 +9,16 @@ import (
 // ofSimulator has the runs in which the simulator must raise no alarm. Each name says what happens.
 var ofSimulator = []saved{
 	{
+		name:   "the faults end while a member whose restore has failed still waits for a job",
+		undo:   replace("internal/replica/sim/machine/group.go", `!m.sim.Ending() && `, ``),
+		breaks: mutants.TrueStatus,
+		schedule: `seed 12087304, 1 members, snapshots after 43 bytes, beside another cluster, slow reads, supervised, with snapshots at the end, corrupt members take 170 bytes
+2206 restore 1 11072 38
+2206 do 1 102 1000000
+2371 fail 1 1 586
+3016 snapshot 1 0 0`,
+	},
+	{
 		name:   "a state machine is empty after the Commit(0) of a restore that fails",
 		undo:   replace("internal/replica/sim/machine/losses.go", `m.sim.Committed() > 0`, `m.sim.Applied() > 0`),
 		breaks: mutants.OneHistory,

@@ -293,6 +293,9 @@ func (m *Member) Close() {
 	m.abort()
 }
 
+// Ending reports whether the member takes no more calls. Parts of it may still run.
+func (m *Member) Ending() bool { return m.err != nil }
+
 // Ended returns the reason why the member has ended, or nil while any part of it still runs.
 func (m *Member) Ended() error {
 	if m.err == nil {
