@@ -41,6 +41,9 @@ type enrolment struct {
 	hasProposed bool
 	// key is the key that it would give to that cluster: the largest one that a founder has drawn.
 	key uint64
+	// agreed is the verdict to found a cluster, while its directory ids are being stored. They can never change
+	// afterwards, so this member must not go on to found with the successor of one of these directories.
+	agreed *verdict
 	// overdue is set once the others have had time to answer.
 	overdue bool
 	contact func(host uint64) Contact
@@ -98,6 +101,9 @@ func (a *enrolment) describe(w *welcome) {
 }
 
 func (a *enrolment) evaluate() verdict {
+	if a.agreed != nil && len(a.clusters()) == 0 {
+		return *a.agreed
+	}
 	newest := a.newest()
 	if newest == nil {
 		return a.found()

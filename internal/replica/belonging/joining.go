@@ -136,7 +136,10 @@ func (s *State) decide() {
 			"directory holds neither votes nor a Raft log, so this member may have lost its data", base.ErrIdentity, v.refusedBy))
 		return
 	}
-	s.phase = v.phase(a.self)
+	s.phase, a.agreed = v.phase(a.self), nil
+	if v.admitted != nil && v.proposal != 0 {
+		a.agreed = &v
+	}
 	if v.proposal != a.proposal || v.key > a.key {
 		a.proposal = v.proposal
 		a.key = max(a.key, v.key)

@@ -105,6 +105,7 @@ func TestEachEventInEachPhase(t *testing.T) {
 		}},
 		{"a name that leads elsewhere", is(Identified{Address: "a:2", There: Identity{ID: 5, Address: "b:5"}}), phases{}},
 		{"directory ids are stored", is(DirsStored{Hosts: []uint64{2}}), phases{joining: "StoreDirs", member: "Send", leaving: "Send"}},
+		{"that fails", is(DirsNotStored{}), phases{}},
 		{"a peer connects", is(Connected{Host: 2}), phases{asking: "Send", bootstrapping: "Send", joining: "Send"}},
 		{"a candidate connects", is(Connected{Host: 3}), phases{member: "Send", leaving: "Send"}},
 		{"a peer rejects it", is(Rejected{By: 2, Address: "a:2", Why: why}), phases{asking: "End >Ended", bootstrapping: "End >Ended", joining: "End >Ended"}},

@@ -197,6 +197,11 @@ var eventSteps = steps{
 		s.storing = nil
 		s.handle(e)
 	},
+	// unstored: they fail.
+	"unstored": func(s *script, _ []string) {
+		s.storing = nil
+		s.handle(DirsNotStored{})
+	},
 	"applied": func(s *script, args []string) {
 		var e Applied
 		s.fill(args, &e)

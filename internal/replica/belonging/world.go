@@ -144,6 +144,8 @@ type (
 	}
 	// DirsStored ends the actions StoreDirs. Hosts are their values of For.
 	DirsStored struct{ Hosts []uint64 }
+	// DirsNotStored: those actions have failed.
+	DirsNotStored struct{}
 	// Connected: there is a new connection with a host.
 	Connected struct{ Host uint64 }
 	// Rejected: the host at an address refuses a connection, because it knows this one by another directory.
@@ -171,20 +173,21 @@ type (
 	}
 )
 
-func (Started) isEvent()    {}
-func (Requested) isEvent()  {}
-func (Ticked) isEvent()     {}
-func (Received) isEvent()   {}
-func (Applied) isEvent()    {}
-func (Identified) isEvent() {}
-func (DirsStored) isEvent() {}
-func (Connected) isEvent()  {}
-func (Rejected) isEvent()   {}
-func (Claimed) isEvent()    {}
-func (Met) isEvent()        {}
-func (Missed) isEvent()     {}
-func (CaughtUp) isEvent()   {}
-func (Declined) isEvent()   {}
+func (Started) isEvent()       {}
+func (Requested) isEvent()     {}
+func (Ticked) isEvent()        {}
+func (Received) isEvent()      {}
+func (Applied) isEvent()       {}
+func (Identified) isEvent()    {}
+func (DirsStored) isEvent()    {}
+func (DirsNotStored) isEvent() {}
+func (Connected) isEvent()     {}
+func (Rejected) isEvent()      {}
+func (Claimed) isEvent()       {}
+func (Met) isEvent()           {}
+func (Missed) isEvent()        {}
+func (CaughtUp) isEvent()      {}
+func (Declined) isEvent()      {}
 
 // An Action is something that the engine must do for a State, in the order of the list. The types are below.
 type Action interface{ isAction() }

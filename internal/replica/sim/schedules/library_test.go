@@ -9,6 +9,15 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "a founder that is storing a directory id does not found with the successor of that directory",
+		undo:   replace("internal/replica/belonging/enrolment.go", `a.agreed != nil &&`, `false &&`),
+		breaks: mutants.Recovery,
+		schedule: `seed 12091604, 4 members, snapshots after 1915 bytes, 3 groups, beside another cluster, slow reads, supervised
+0 cut 4 9 4 group 3 aimed bootstrap 0 7 leader all
+0 wipe 3 0 14 group 3 aimed next 0 0 leader none
+109 stranger 3 6 7 group 2`,
+	},
+	{
 		name: "two members that fail to write snapshots for different reasons each get advice that helps",
 		undo: replace("internal/replica/health/signs.go", `return cmp.Or(sharedRemedies[remedy], remedy)`,
 			`return strings.TrimPrefix(cmp.Or(sharedRemedies[remedy], remedy), noSnapshot+"; ")`),
