@@ -46,7 +46,8 @@ type office struct {
 	// pace is how long the last commit has taken, or this leader's longest write since. pending is the age of the present commit.
 	pace, pending uint64
 	// starved: nothing is committed, although a majority of the others has no reason not to store it.
-	starved spell
+	starved    spell
+	observedAt uint64
 	// reading: the next commit needs a follower for which this leader is reading old entries.
 	reading spell
 	// heir is the target of the last handover. No other begins before the tick pauseUntil.
