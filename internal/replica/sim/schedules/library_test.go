@@ -9,6 +9,17 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "a distant leader whose last entry has missed a follower hands over to the other one, despite its probation",
+		undo:   replace("internal/replica/health/leader.go", `p.onlyMissed &&`, `false &&`),
+		breaks: mutants.Progress,
+		schedule: `seed 703, 3 members, snapshots after 4012 bytes, with lasting faults
+0 hidden 5 46 1000000
+2 try-remove 4 67 1000000
+3 mend 0 38 1000000
+4 far 0 13 1000000
+5 large-out 0 52 1000000`,
+	},
+	{
 		name:   "a distant leader whose large packets get lost steps down, although its followers are often unheard for a moment",
 		undo:   replace("internal/replica/health/observe.go", `v.margin(mayAwait) < 0`, `v.margin(mayAwait) < 0 || v.margin(awaits) < 0`),
 		breaks: mutants.Progress,
