@@ -99,11 +99,15 @@ func (r *Runner) endRepair() error {
 			return failedSync{err}
 		}
 	}
-	_ = r.files.ForgetGood() // a mark that stays is still true
 	if err := errors.Join(r.forgetUnsynced(), r.marks.Clear(datadir.MarkFlawed), r.marks.Clear(datadir.MarkRepairing)); err != nil {
 		return err
 	}
-	return r.files.FS().SyncDir(r.marks.Dir()) // an earlier attempt may have removed the mark
+	if err := r.files.FS().SyncDir(r.marks.Dir()); err != nil { // an earlier attempt may have removed the mark
+		return err
+	}
+	// Until now, a failure could bring back the mark of damage, and a start would distrust the snapshot without this one.
+	_ = r.files.ForgetGood() // if it stays, it is still true
+	return nil
 }
 
 // failedSync is the error of the Sync after a restore. Only another restore can make up for it.
