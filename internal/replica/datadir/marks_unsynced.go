@@ -35,10 +35,7 @@ func (m Marks) BeginSync() error {
 	} else if oserr.NoRoom(err) && m.me.giveSpare(m.Path(markSyncingFull)) == nil {
 		return nil // the Sync may free room
 	}
-	if err != nil {
-		return fmt.Errorf("replica: %w", err)
-	}
-	return nil
+	return err
 }
 
 // EndSync undoes BeginSync, also a failed one.

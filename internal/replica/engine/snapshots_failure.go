@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"math"
 
@@ -45,7 +46,8 @@ func (f *failure) tried(kind health.Signs, now uint64, err error) {
 
 // triedToSave is like tried, for an own snapshot.
 func (f *failure) triedToSave(info *base.SnapshotInfo, now uint64, err error) {
-	onlyStateless := info.Stateless && (f.kind == 0 || f.stateless)
+	anyKindFails := info.Stateless || errors.Is(err, ErrSyncNotBegun) // so the cheap kind shows when that is over
+	onlyStateless := anyKindFails && (f.kind == 0 || f.stateless)
 	if err != nil || !info.Stateless || onlyStateless {
 		f.tried(health.NoSnapshot, now, err)
 		f.stateless = onlyStateless && err != nil

@@ -1,6 +1,12 @@
 package engine
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
+
+// ErrSyncNotBegun fails a snapshot whose Sync could not be marked in advance.
+var ErrSyncNotBegun = errors.New("the data directory cannot record that the state machine's Sync begins")
 
 // SetUnsynced says whether the files of a machine on disk may lack commits, because its Sync or Commit has failed. As long
 // as they may, its snapshots hold the whole state.

@@ -124,7 +124,7 @@ func (r *Runner) callSync() (err error) {
 			}
 		}()
 		if err := r.marks.BeginSync(); err != nil {
-			return err
+			return fmt.Errorf("%w: %w", engine.ErrSyncNotBegun, err)
 		}
 	}
 	return r.noteFailedWrite(call("Sync", r.disk.Sync))

@@ -9,6 +9,63 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "a member keeps the last good snapshot if the end of its repair fails, and it restarts",
+		undo:   replace("internal/replica/runner/repair.go", `if err := errors.Join(r.forgetUnsynced(),`, `if err := errors.Join(r.files.ForgetGood(), r.forgetUnsynced(),`),
+		breaks: mutants.Recovery,
+		onDisk: true,
+		schedule: `seed 12101710, 3 members, snapshots after 154 bytes, beside another cluster, with snapshots at the end, corrupt members take 55 bytes
+0 flaky 2 4 1000000
+98 kill 2 1 62
+166 do 1 8 1000000
+173 do 2 9 1000000
+190 do 3 11 1000000
+201 kill 3 2 43
+268 do 2 16 1000000
+288 do 2 17 1000000
+297 rot 1 0 31
+318 rot 2 0 36
+378 fill 2 3 25852
+395 do 3 26 1000000
+448 do 3 29 1000000
+541 power 3 1 14
+556 fill 2 4 8664
+587 fail 2 3 207
+614 kill 1 2 120
+634 power 2 12 35
+760 fill 3 2 24395
+794 rot 3 0 15
+1076 rot 1 0 24`,
+	},
+	{
+		name:   "a member soon counts as healthy again if it once could not mark the Sync of a whole snapshot",
+		undo:   replace("internal/replica/engine/snapshots_failure.go", `errors.Is(err, ErrSyncNotBegun)`, `errors.Is(err, ErrSyncNotBegun) && false`),
+		breaks: mutants.Convergence,
+		onDisk: true,
+		schedule: `seed 12101840, 5 members, snapshots after 733 bytes, idle groups rest, with Peers
+160 wipe 1 1 282
+204 do 2 2 1000000
+269 stranger 2 1 4
+272 do 2 4 1000000
+274 do 5 5 1000000
+318 do 4 6 1000000
+364 wipe 3 1 4
+368 abroad 3 0 269
+402 do 2 10 1000000
+464 flaky 2 4 1000000
+499 do 4 13 1000000
+528 do 4 15 1000000
+548 wipe 4 3 112
+655 wipe 4 1 9
+690 cut 2 1 68
+717 add 5 2 207
+725 do 1 23 1000000
+784 wipe 6 5 44
+968 do 4 27 1000000
+1009 do 2 28 1000000
+1023 do 2 29 1000000
+1056 do 4 30 1000000`,
+	},
+	{
 		name:   "a distant leader whose last entry has missed a follower hands over to the other one, despite its probation",
 		undo:   replace("internal/replica/health/leader.go", `p.onlyMissed &&`, `false &&`),
 		breaks: mutants.Progress,
