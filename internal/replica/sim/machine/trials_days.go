@@ -104,6 +104,9 @@ func (r *trialsRun) tryShared(g *machineGroup, e machineEvent) {
 		return
 	}
 	r.workFor(pauseSteps)
+	if isLed := func() bool { return g.ledIn == g.highestTerm() }; !isLed() {
+		r.work(progressSteps, isLed) // such disks could not complete an election
+	}
 	kind := []string{faultFull, faultMachine, faultStuck}[e.other%3]
 	for _, m := range g.votersFrom(0) {
 		r.inflict(r.newFault(machineEvent{what: kind, group: g.slot, member: m.host.id, length: noTimeout}))

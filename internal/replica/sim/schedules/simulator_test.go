@@ -9,6 +9,17 @@ import (
 // ofSimulator has the runs in which the simulator must raise no alarm. Each name says what happens.
 var ofSimulator = []saved{
 	{
+		name:   "all disks are to hang while a preferred member is being elected",
+		undo:   replace("internal/replica/sim/machine/trials_days.go", `g.ledIn == g.highestTerm()`, `true`),
+		breaks: mutants.NoFalseAlarm,
+		onDisk: true,
+		schedule: `seed 12103632, 3 members, snapshots after 1174 bytes, idle groups rest, with lasting faults
+0 full-disk 2 26 1000000
+1 try-restore 0 31 1000000
+3 try-roll 3 66 1000000
+4 try-shared 2 89 1000000`,
+	},
+	{
 		name:   "the faults end while a member whose restore has failed still waits for a job",
 		undo:   replace("internal/replica/sim/machine/group.go", `!m.sim.Ending() && `, ``),
 		breaks: mutants.TrueStatus,
