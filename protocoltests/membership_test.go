@@ -389,6 +389,17 @@ func TestMembershipLaggingMemberAnnouncesChange(t *testing.T) {
 	assert.Equal(t, raft.StateFollower, l.Status().RaftState)
 }
 
+func TestMembershipLearnerAnnouncesChangeOnRequest(t *testing.T) {
+	l := startMember(t, stored{voters: []uint64{2, 3, 4}, learners: []uint64{1, 5}, log: []uint64{1}})
+	removed := changeEntry(t, 2, 1, changeOf(single(removeMember, 4)))
+	l.receive(&raftpb.Message{Type: raftpb.MsgApp, From: 2, Term: 1, Index: 1, LogTerm: 1, Commit: 2, Entries: []*raftpb.Entry{removed}})
+	l.takeSent()
+	hooks.Of(l.RawNode).AnnounceChange()
+	assert.Equal(t, []string{
+		"1->2 MsgPreVoteResp term:1 reject committed:1/2", "1->3 MsgPreVoteResp term:1 reject committed:1/2",
+	}, l.ticks(1))
+}
+
 func TestMembershipRemovedMemberDoesNotDisturb(t *testing.T) {
 	// §6: "removed servers (those not in C-new) can disrupt the cluster. These servers
 	// will not receive heartbeats, so they will time out and start new elections."

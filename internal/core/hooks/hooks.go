@@ -43,6 +43,8 @@ type Hooks interface {
 	// CommitKnown raises the commit index of a leader to an index that was committed before its
 	// election.
 	CommitKnown(index uint64)
+	// AnnounceChange tells the voters that the last applied configuration change is committed.
+	AnnounceChange()
 	// ExcuseDisk lets a leader pass its next quorum check, however slow its disk is. A majority
 	// must still have responded.
 	ExcuseDisk()

@@ -9,6 +9,38 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "voters learn from a non-voter that a lost voter was removed, after the leader is lost, too",
+		undo:   replace("internal/replica/engine/leader.go", `waited > 0 &&`, `false &&`),
+		breaks: mutants.Convergence,
+		onDisk: true,
+		schedule: `seed 12103800, 3 members, snapshots after 564 bytes, idle groups rest, with Peers, no vote for server 5, slow reads, bootstraps on request
+0 flaky 2 1 155
+175 wipe 1 3 70
+262 do 3 4 1000000
+301 nowhere 2 3 140
+306 do 2 8 1000000
+439 kill 3 2 27
+516 add 3 1 281
+590 kill 3 1 171
+881 add 2 2 53
+901 wipe 4 2 7
+975 wipe 4 2 92
+1048 flaky 4 1 94
+1066 do 3 37 1000000
+1127 wipe 5 2 8
+1131 wipe 5 2 14
+1192 wipe 1 3 268
+1622 do 3 46 1000000
+1638 do 4 47 1000000
+1813 do 3 48 1000000
+1835 do 2 49 1000000
+1858 wipe 5 2 8
+1861 slow 3 2 168
+1977 shift 5 1 1
+1977 wipe 1 1 281
+2185 wipe 2 4 237`,
+	},
+	{
 		name:   "a member keeps the last good snapshot if the end of its repair fails, and it restarts",
 		undo:   replace("internal/replica/runner/repair.go", `if err := errors.Join(r.forgetUnsynced(),`, `if err := errors.Join(r.files.ForgetGood(), r.forgetUnsynced(),`),
 		breaks: mutants.Recovery,
