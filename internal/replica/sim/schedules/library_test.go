@@ -587,8 +587,11 @@ var ofLibrary = []saved{
 	},
 	{
 		name: "a replaced member waits until a voter knows of the commit",
-		undo: replace("internal/replica/belonging/removal.go",
-			`s.hasLeft(f.From) && slices.Contains(m.Conf.GetVoters(), s.self())`, `s.hasLeft(f.From) && m != nil`),
+		undo: slices.Concat(
+			replace("internal/replica/belonging/removal.go",
+				`s.hasLeft(f.From) && slices.Contains(m.Conf.GetVoters(), s.self())`, `s.hasLeft(f.From) && m != nil`),
+			replace("internal/replica/engine/leader.go", `waited > 0 &&`, `false &&`), // a non-voter would tell the voter
+		),
 		breaks: mutants.Recovery,
 		schedule: `seed 342, 1 members, snapshots after 1839 bytes
 173 kill 1 1 5
