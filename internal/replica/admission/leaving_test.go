@@ -87,10 +87,9 @@ func TestOverloadOfAQuickMachineByClientsThatHangUp(t *testing.T) {
 func TestNoCallerStarvesTheOthers(t *testing.T) {
 	tier.LongWithRace(t)
 	const s = time.Second
-	// With that Commit, the manual expects a wait of 310 ms, and some timeouts at the start of the job.
-	hurried := load{Deadline: 350 * ms, Skip: 3500 * ms}
 	cost := times{Mean: 5 * ms}
-	job := callers{Load: load{Cost: cost, Rate: 1, Burst: 1500, Deadline: 30 * s, Lasts: ms}, After: 2 * s, Hosts: []uint64{1}}
+	const begins = 2*s + 14*ms // between two ticks, so that the order of goroutines decides nothing
+	job := callers{Load: load{Cost: cost, Rate: 1, Burst: 1500, Deadline: 30 * s, Lasts: ms}, After: begins, Hosts: []uint64{1}}
 	for name, test := range map[string]struct {
 		servers
 		users callers
@@ -98,7 +97,7 @@ func TestNoCallerStarvesTheOthers(t *testing.T) {
 		"writers":              {servers{Called: []uint64{2, 3}, Submit: true}, callers{}},
 		"readers":              {servers{Called: allHosts, Submit: true}, callers{Read: true}},
 		"on the same member":   {servers{}, callers{}},
-		"in a hurry":           {servers{Called: []uint64{2}, Commit: times{Mean: 20 * ms}}, callers{Read: true, Load: hurried}},
+		"in a hurry":           {servers{Called: []uint64{2}, Commit: times{Mean: 20 * ms}}, callers{Read: true, Load: load{Deadline: 300 * ms}}},
 		"on a slower member":   {servers{Called: []uint64{2}, Slower: [3]int{1: 30}}, callers{}},
 		"clients that hang up": {servers{Called: []uint64{2, 3}}, callers{Load: handlers["the manual, hasty clients"]}},
 	} {
