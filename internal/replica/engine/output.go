@@ -217,4 +217,6 @@ type Leadership struct {
 	Term uint64
 	// Restored is the id of the last restore that this member has applied since its start, or 0.
 	Restored uint64
+	// Corruptions counts how often the state was corrupt since its start. The snapshot that repairs it may include a restore.
+	Corruptions uint32
 }

@@ -46,8 +46,9 @@ func (StoreCorruption) isEffect() {}
 
 // repairing is the part of a group that replaces a damaged state.
 type repairing struct {
-	work *repairWork // nil unless the state is damaged
-	flaw *flaw       // nil unless the member serves with a flaw (repairing_flaws.go)
+	corruptions uint32      // see Leadership
+	work        *repairWork // nil unless the state is damaged
+	flaw        *flaw       // nil unless the member serves with a flaw (repairing_flaws.go)
 	// attempts counts the recent transfers and repeated restores. Each doubles the pause before the next one.
 	attempts failure
 	// membersAt is the index of the members that the log holds (repairing_members.go).
@@ -134,6 +135,7 @@ func (e *Engine) StateCorrupt(g *Group, d *Corruption) {
 	}
 	former := g.repairing.work
 	g.repairing.work = newRepairWork(d)
+	g.repairing.corruptions++
 	if d.Unrestored != nil && !d.Rejected {
 		g.logAttempt(uint32(g.repairing.attempts.count), slog.LevelError, "the repair of this member's corrupt state has failed; "+
 			"it keeps the snapshot, and tries again: check the disk and its free space", "err", d.Cause)

@@ -126,7 +126,7 @@ var tablePrograms = []Mutant{
 		Number: "226a", Name: "leading-outlasts-restore", File: "internal/replica/engine/group.go",
 		Change:   "A context of Leading can be used after a restore.",
 		Expected: rules(BoundProposals),
-		Old:      ` || c.Leads.Term != 0 && c.Leads.Restored != g.restores.last:`,
+		Old:      ` || c.Leads.Term != 0 && c.Leads != g.leadership(c.Leads.Term):`,
 		New:      `:`,
 	},
 	{

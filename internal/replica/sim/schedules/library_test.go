@@ -9,6 +9,17 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "a context of Leading is not valid again after a repair whose snapshot includes a restore",
+		undo:   replace("internal/replica/engine/repairing.go", `g.repairing.corruptions++`, ``),
+		breaks: mutants.BoundProposals,
+		schedule: `seed 12118139, 2 members, snapshots after 27 bytes, slow reads, corrupt members take 71 bytes
+304 leading 1 2 38
+377 demote 1 1 79
+406 restore 1 10176 1000000
+454 rot 2 0 11
+1164 decide 1 10600 1000000`,
+	},
+	{
 		name:   "voters learn from a non-voter that a lost voter was removed, after the leader is lost, too",
 		undo:   replace("internal/replica/engine/leader.go", `waited > 0 &&`, `false &&`),
 		breaks: mutants.Convergence,
