@@ -71,13 +71,13 @@ type Persistent interface {
 	//
 	// After an error of Sync or Commit, the system may have dropped data, and still let the next fsync succeed. So the
 	// member then stores the whole state in its snapshots, until a restart has restored one. It does so, too, if its
-	// process was killed during Sync. See [ErrSafeToRetry] and [Rewriter].
+	// process was killed during one of them. See [ErrSafeToRetry] and [Rewriter].
 	Sync() error
 }
 
-// Rewriter is implemented by a [Persistent] state machine that needs no help after its process was killed during Sync.
-// Such an fsync may have failed unseen. So at each start, the state machine must discard, or write again, all data that
-// no successful Sync has covered.
+// Rewriter is implemented by a [Persistent] state machine that needs no help after its process was killed during Sync
+// or Commit. An fsync may then have failed unseen. So at each start, the state machine must discard, or write again, all
+// data that no successful fsync has covered.
 type Rewriter interface {
 	// RewritesUnsynced only declares that. It is never called.
 	RewritesUnsynced()

@@ -9,11 +9,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -40,8 +38,8 @@ type cached struct {
 	// These are the results of the methods.
 	syncErr, commitErr, restoreErr, appliedErr, writeErr error
 	snapshots, restores                                  int
-	// inSync is called before Sync returns.
-	inSync func()
+	// inSync is called before the next Sync returns, and inCommit before the next Commit of an index.
+	inSync, inCommit func()
 }
 
 func (c *cached) with(f func()) { c.mu.Lock(); defer c.mu.Unlock(); f() }
@@ -69,14 +67,19 @@ func (c *cached) Applied() (last uint64, err error) {
 }
 
 func (c *cached) Commit(index uint64) (err error) {
+	inCommit := func() {}
+	defer func() { inCommit() }()
 	c.with(func() {
 		if index == 0 {
 			c.cache, c.disk, c.dirty, c.pending = map[uint64]int{}, map[uint64]int{}, nil, 0
 			return
 		}
+		if c.inCommit != nil {
+			inCommit, c.inCommit = c.inCommit, nil
+		}
 		c.cache[index] += c.pending
 		c.dirty, c.pending = append(c.dirty, index), 0
-		if err = c.commitErr; err != nil {
+		if err = c.commitErr; err != nil && err != errBusy {
 			c.dirty = nil
 		}
 	})
@@ -489,7 +492,7 @@ func TestRebootLetsTheOperatorForgetAFailedSync(t *testing.T) {
 }
 
 // restartWithFaults lets the files directly in the directory of member 1 fail. `fault` gets no kind for an Open.
-func (c *cachedCluster) restartWithFaults(log *logText, fault func(memfs.OpKind) error) {
+func (c *cachedCluster) restartWithFaults(fault func(memfs.OpKind) error) {
 	require.NoError(c.t, c.Stop(1))
 	onMarks := func(op memfs.Op) error {
 		if filepath.Dir(op.Name) == c.Dir(1) && filepath.Base(op.Name) != "snapshots" {
@@ -498,7 +501,7 @@ func (c *cachedCluster) restartWithFaults(log *logText, fault func(memfs.OpKind)
 		return nil
 	}
 	c.Disk(1).Fault, c.Disk(1).OpenFault = onMarks, func(name string) error { return onMarks(memfs.Op{Name: name}) }
-	c.Start(1, func(cfg *replica.Config) { cfg.Logger = slog.New(slog.NewTextHandler(log, nil)) })
+	c.Start(1)
 	c.add()
 	time.Sleep(time.Minute)
 }
@@ -518,7 +521,7 @@ func TestFailedSyncThatTheDirectoryCannotRecordLosesNoCommand(t *testing.T) {
 		runInBubble(t, name, func(t *testing.T) {
 			var broken atomic.Bool
 			c := newCachedCluster(t, 1, false)
-			c.restartWithFaults(&logText{}, failIf(&broken))
+			c.restartWithFaults(failIf(&broken))
 			broken.Store(before)
 			c.set(func(m *cached) { m.inSync = func() { broken.Store(true) } })
 			c.failSyncs(syscall.EIO)
@@ -536,19 +539,24 @@ func TestFailedSyncThatTheDirectoryCannotRecordLosesNoCommand(t *testing.T) {
 
 // interruptSyncs ends all processes before their Sync has returned `err`.
 func (c *cachedCluster) interruptSyncs(err error, power bool, meanwhile func(id uint64)) {
-	var ending sync.WaitGroup
 	hangs := make(chan struct{})
 	c.set(func(m *cached) { m.syncErr, m.inSync = err, func() { <-hangs } })
 	for id := range c.machines {
 		require.ErrorIs(c.t, c.Member(id).Snapshot(within(c.t, time.Second)), context.DeadlineExceeded)
 	}
+	c.endInCalls(hangs, power, meanwhile)
+}
+
+// endInCalls ends all processes while their machines wait for `hangs`, and starts them again on sound disks.
+func (c *cachedCluster) endInCalls(hangs chan struct{}, power bool, meanwhile func(id uint64)) {
+	var ending sync.WaitGroup
 	for id := range c.machines {
 		ending.Go(func() { c.end(id, power) })
 	}
 	synctest.Wait()
 	close(hangs)
 	ending.Wait()
-	c.set(func(m *cached) { m.syncErr = nil })
+	c.set(func(m *cached) { m.syncErr, m.commitErr = nil, nil })
 	c.startAll(meanwhile)
 }
 
@@ -559,12 +567,7 @@ func TestKillDuringAFailingSyncLosesNoCommand(t *testing.T) {
 			runInBubble(t, fmt.Sprint(members, full), func(t *testing.T) {
 				var noRoom atomic.Bool
 				c := newCachedCluster(t, members, false)
-				c.restartWithFaults(&logText{}, func(kind memfs.OpKind) error {
-					if kind == memfs.Write && noRoom.Load() {
-						return syscall.ENOSPC
-					}
-					return nil
-				})
+				c.restartWithFaults(failWritesIf(&noRoom))
 				noRoom.Store(full)
 				c.interruptSyncs(syscall.EIO, false, func(uint64) { noRoom.Store(false) })
 				c.restart(false, nil)
@@ -604,7 +607,7 @@ func TestSyncCanFreeTheRoomOfADiskThatTakesNoFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var full atomic.Bool
 		c := newCachedCluster(t, 1, true)
-		c.restartWithFaults(&logText{}, func(kind memfs.OpKind) error {
+		c.restartWithFaults(func(kind memfs.OpKind) error {
 			if full.Load() && (kind == memfs.Create || kind == memfs.Write) {
 				return syscall.ENOSPC
 			}
@@ -663,7 +666,7 @@ func TestTwinsOfAKillDuringSyncNeedNoWholeSnapshot(t *testing.T) {
 		"a mark that could not be removed at once": func(t *testing.T) *cachedCluster {
 			var busy atomic.Bool
 			c := newCachedCluster(t, 1, false)
-			c.restartWithFaults(&logText{}, failIf(&busy))
+			c.restartWithFaults(failIf(&busy))
 			c.set(func(m *cached) { m.inSync = func() { busy.Store(true) } })
 			require.NoError(t, c.Member(1).Snapshot(within(t, time.Minute)))
 			busy.Store(false)
@@ -683,39 +686,6 @@ func TestTwinsOfAKillDuringSyncNeedNoWholeSnapshot(t *testing.T) {
 		},
 	} {
 		runInBubble(t, name, func(t *testing.T) { twin(t).requireUsual() })
-	}
-}
-
-// The next process cannot know of such a failure. The twin needs no reboot, because its directory works again in time.
-func TestMemberAsksForARebootIfItCannotRecordAFailedCommit(t *testing.T) {
-	for name, recovers := range map[string]bool{"the directory keeps failing": false, "it fails only once": true} {
-		runInBubble(t, name, func(t *testing.T) {
-			var log logText
-			var broken atomic.Bool
-			c := newCachedCluster(t, 1, false)
-			c.restartWithFaults(&log, func(kind memfs.OpKind) error {
-				defer func() { broken.CompareAndSwap(recovers && kind == memfs.Rename, false) }()
-				return failIf(&broken)(kind)
-			})
-			broken.Store(true)
-			c.set(func(m *cached) { m.commitErr = syscall.EIO })
-			_, err := c.Member(1).Do(within(t, time.Minute), 1)
-			require.ErrorIs(t, err, replica.ErrUnknownOutcome)
-			c.total++
-			_ = c.Stop(1)
-			require.Equal(t, !recovers, strings.Contains(log.String(), "reboot the server"), log.String())
-
-			broken.Store(false)
-			c.set(func(m *cached) {
-				if m.commitErr = nil; !recovers {
-					m.cache = maps.Clone(m.disk) // the reboot
-				}
-			})
-			c.Start(1)
-			c.compact(nil)
-			c.restart(true, nil)
-			c.add()
-		})
 	}
 }
 

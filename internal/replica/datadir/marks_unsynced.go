@@ -23,7 +23,7 @@ const (
 	markSyncingFull = "unsynced-pending-full"
 )
 
-var errInterrupted = errors.New("a process has ended without recording the result of the state machine's Sync")
+var errInterrupted = errors.New("a process has ended without recording the result of the state machine's Sync or Commit")
 
 // BeginSync makes Unsynced report a failure to the next process, unless EndSync follows. After an error, Sync must not run.
 func (m Marks) BeginSync() error {
@@ -69,13 +69,14 @@ func (m Marks) Unsynced() (cause, err error) {
 	}
 	content, _, err := m.firstLine(markSyncing)
 	_, full, fullErr := m.firstLine(markSyncingFull)
-	if len(content) > 0 || full {
+	commit, commitErr := m.interruptedCommit()
+	if len(content) > 0 || full || commit != "" && commitErr == nil {
 		return errInterrupted, nil
 	}
-	return nil, cmp.Or(err, fullErr)
+	return nil, cmp.Or(err, fullErr, commitErr)
 }
 
-// ClearUnsynced removes all these marks.
+// ClearUnsynced removes all these marks, except for a CommitMark.
 func (m Marks) ClearUnsynced() error {
 	return errors.Join(m.Clear(MarkResynced), m.EndSync(), m.Clear(MarkUnsynced))
 }

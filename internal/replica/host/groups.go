@@ -64,6 +64,11 @@ func (h *Host) start(ctx context.Context, group kernel.Group, machine runner.Any
 	if err != nil {
 		return nil, err
 	}
+	defer func() {
+		if err != nil {
+			runner.Of(g).Discard()
+		}
+	}()
 	m = &Member{
 		host:       h,
 		group:      g,

@@ -64,10 +64,7 @@ func (m *Member) finish() {
 			"machine", cmp.Or(m.runner.Activity(), "is in Sync, is writing a snapshot, or is being read"))
 	})
 	m.runner.Wait()
-	if err := m.runner.Finish(m.err); err != nil {
-		m.group.Logger().Error("the state machine's files may lack commits, and the data directory cannot record that: "+
-			"reboot the server before you start this member again", "err", err)
-	}
+	m.runner.Finish(m.err)
 	slow.Stop()
 	written := make(chan struct{})
 	m.host.writer.Submit(&raftlog.Batch{}, func(error) { close(written) })

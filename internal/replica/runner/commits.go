@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/internal/replica/datadir"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/raftpb"
 )
@@ -25,16 +26,21 @@ type diskMachine struct {
 	took time.Duration
 	// unsynced is nil unless the machine's files may lack commits.
 	unsynced atomic.Pointer[unsynced]
+	// mark is nil for a rewriter.
+	mark *datadir.CommitMark
 }
 
 func (r *Runner) commit(index uint64) error {
 	d, began := r.disk, r.clock()
 	defer func() { d.took = r.clock() - began }()
+	if err := d.mark.Begin(); err != nil {
+		return err
+	}
 	err := call("Commit", func() error { return d.Commit(index) })
 	if err == nil {
 		d.committed = index
 	}
-	return err
+	return r.endCommit(err)
 }
 
 const (

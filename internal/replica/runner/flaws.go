@@ -176,5 +176,5 @@ func (r *Runner) applyDiscarded(e *raftpb.Entry) error {
 			return err
 		}
 	}
-	return r.noteFailedWrite(r.commit(e.Index))
+	return r.commit(e.Index)
 }

@@ -261,6 +261,11 @@ func OpenGroup(ctx context.Context, cfg engine.GroupConfig, files *snapshot.Dir,
 	files.SetLogger(cfg.Logger)
 	r := New(machine, files)
 	r.marks = marks
+	defer func() {
+		if err != nil {
+			r.Discard()
+		}
+	}()
 	if err := r.open(ctx, &cfg); err != nil {
 		return nil, err
 	}

@@ -301,23 +301,23 @@ func (r *Runner) ReleaseMemory() {
 }
 
 // Finish is called when an ended member has no tasks and jobs left. It waits until all running reads of the state
-// have ended. Later reads return why. The result is the error that has kept a failed Sync or Commit from being marked.
-func (r *Runner) Finish(why error) (unmarked error) {
+// have ended. Later reads return why.
+func (r *Runner) Finish(why error) {
 	if errors.Is(why, base.ErrRemoved) {
 		_ = r.files.RemoveParts() // if this fails, they go with the rest of the group's data
 	}
 	r.files.UnpinAll()
 	r.noteApplied()
-	unmarked = r.markUnsynced()
+	unmarked := r.markUnsynced()
 	unstored := r.StoreCorruption() // the engine may have ended before the report
-	if r.disk != nil && unmarked == nil && unstored == nil {
-		_ = r.marks.EndSync() // if it stays, a start errs on the safe side
-	}
+	r.closeMarks(unmarked == nil && unstored == nil)
 	r.gate.lock()
 	defer r.gate.unlock()
 	r.readErr = why
-	return unmarked
 }
+
+// Discard is called instead of Finish if the group has never run.
+func (r *Runner) Discard() { r.closeMarks(false) }
 
 // Wait returns when no task and no slow function runs.
 func (r *Runner) Wait() {
@@ -489,7 +489,7 @@ func (r *Runner) applyAll(t *engine.Task) (err error) {
 	}
 	r.doing.Store(doingCommit)
 	if err := r.commit(e.Index); err != nil {
-		return fmt.Errorf("replica: committing up to index %d: %w", e.Index, r.noteLoss(r.noteFailedWrite(err)))
+		return fmt.Errorf("replica: committing up to index %d: %w", e.Index, r.noteLoss(err))
 	}
 	return r.corruptionFor(t)
 }

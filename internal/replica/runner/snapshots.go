@@ -40,14 +40,17 @@ func (r *Runner) restore(info *base.SnapshotInfo) error {
 
 // restoreFile replaces the machine's state by that of a snapshot. It gives up as soon as `stopped` returns an error.
 func (r *Runner) restoreFile(stopped func() error, info *base.SnapshotInfo) error {
-	restored := false
+	commits := false
 	err := ReplaceState(r.machine, info.Index, info.Term, func() error {
 		err := r.files.Restore(stopped, info, func(state io.Reader) error { return private.Wrap(r.machine.Restore(state)) })
-		restored = err == nil
+		if err == nil && r.disk != nil {
+			err = r.disk.mark.Begin()
+			commits = err == nil
+		}
 		return err
 	})
-	if restored { // only the last Commit can have failed, and the next start may find its index
-		return r.noteFailedWrite(err)
+	if commits { // only the last Commit can have failed, and the next start may find its index
+		return r.endCommit(err)
 	}
 	return err
 }

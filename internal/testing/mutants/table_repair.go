@@ -104,12 +104,12 @@ var tableRepair = []Mutant{
 		New:      `if (!rewrites || true) && (`,
 	},
 	{
-		Number: "214d", Name: "failed-commit-is-forgotten", File: "internal/replica/runner/runner.go",
+		Number: "214d", Name: "failed-commit-is-forgotten", File: "internal/replica/runner/syncs.go",
 		Change:   "After an fsync has failed in Commit, the next process trusts the files.",
 		Expected: rules(Recovery),
 		Test:     "TestFailedWriteOfTheMachineLosesNoCommand",
-		Old:      `r.noteLoss(r.noteFailedWrite(err))`,
-		New:      `r.noteLoss(err)`,
+		Old:      `!isLoss(r.noteFailedWrite(err))`,
+		New:      `!isLoss(err)`,
 	},
 	{
 		Number: "214e", Name: "lost-snapshot-revives-unsynced-files", File: "internal/replica/runner/open.go",
@@ -135,6 +135,14 @@ var tableRepair = []Mutant{
 		Expected: rules(Recovery),
 		Old:      `if r.unsynced() == nil && !has[rewriter](r.disk.Persistent) {`,
 		New:      `if false {`,
+	},
+	{
+		Number: "214h", Name: "kill-hides-a-failed-commit", File: "internal/replica/runner/syncs.go",
+		Test:     "TestKillDuringAFailingCommitLosesNoCommand",
+		Change:   "A Commit is not marked in advance. A process that ends in a failing one leaves files that the next one trusts.",
+		Expected: rules(Recovery),
+		Old:      `r.disk.mark, err = r.marks.OpenCommitMark()`,
+		New:      `_ = err`,
 	},
 	{
 		Number: "212a", Name: "damaged-majority-keeps-its-limit", File: "internal/replica/engine/repairing.go",

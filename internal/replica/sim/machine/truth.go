@@ -105,6 +105,9 @@ func (t *machineTruth) highestAt(step int) uint64 {
 // checkApplied checks the entries that m has applied since the last call. It reports whether they include pieces of a restore.
 func (t *machineTruth) checkApplied(m *machineMember) (pieces bool) {
 	for _, e := range m.sim.Handed() {
+		if m.host.off && e.IsCommand && !e.Ran && e.Index > m.keptUpTo {
+			break // the power has failed in an earlier Commit
+		}
 		if !m.alone() {
 			t.applied(m, e)
 			pieces = pieces || e.Piece != nil

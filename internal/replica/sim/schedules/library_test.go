@@ -56,7 +56,7 @@ var ofLibrary = []saved{
 		undo:   replace("internal/replica/runner/repair.go", `if err := errors.Join(r.forgetUnsynced(),`, `if err := errors.Join(r.files.ForgetGood(), r.forgetUnsynced(),`),
 		breaks: mutants.Recovery,
 		onDisk: true,
-		schedule: `seed 12101710, 3 members, snapshots after 154 bytes, beside another cluster, with snapshots at the end, corrupt members take 55 bytes
+		schedule: `seed 78, 3 members, snapshots after 154 bytes, beside another cluster, with snapshots at the end, corrupt members take 55 bytes
 0 flaky 2 4 1000000
 98 kill 2 1 62
 166 do 1 8 1000000
@@ -84,7 +84,7 @@ var ofLibrary = []saved{
 		undo:   replace("internal/replica/engine/snapshots_failure.go", `errors.Is(err, ErrSyncNotBegun)`, `errors.Is(err, ErrSyncNotBegun) && false`),
 		breaks: mutants.Convergence,
 		onDisk: true,
-		schedule: `seed 12101840, 5 members, snapshots after 733 bytes, idle groups rest, with Peers
+		schedule: `seed 15, 5 members, snapshots after 733 bytes, idle groups rest, with Peers
 160 wipe 1 1 282
 204 do 2 2 1000000
 269 stranger 2 1 4
@@ -190,7 +190,7 @@ var ofLibrary = []saved{
 		name:   "one dear command does not pass for a slow disk after a restart",
 		undo:   replace("internal/replica/admission/commits.go", `!c.sawEmpty && `, `false && `),
 		breaks: mutants.Progress,
-		schedule: `seed 78, 1 members, snapshots after 29768 bytes
+		schedule: `seed 22, 1 members, snapshots after 29768 bytes
 0 work 1 102 1
 0 commits 0 20 0
 0 import 1 110 0
@@ -498,7 +498,7 @@ var ofLibrary = []saved{
 		undo:   replace("internal/replica/engine/snapshots_failure.go", `f.stateless = onlyStateless && err != nil`, ``),
 		breaks: mutants.Convergence,
 		onDisk: true,
-		schedule: `seed 12004400, 3 members, snapshots after 522 bytes, idle groups rest, with Peers, slow reads
+		schedule: `seed 4, 3 members, snapshots after 522 bytes, idle groups rest, with Peers, slow reads
 741 cut 2 1 231
 805 do 2 29 1000000
 877 do 2 31 1000000

@@ -9,6 +9,28 @@ import (
 // ofSimulator has the runs in which the simulator must raise no alarm. Each name says what happens.
 var ofSimulator = []saved{
 	{
+		name:   "a member skips no command if its power has failed in an earlier Commit",
+		undo:   replace("internal/replica/sim/machine/truth.go", `if m.host.off && e.IsCommand`, `if false && e.IsCommand`),
+		breaks: mutants.AppliedOnce,
+		onDisk: true,
+		schedule: `seed 12119950, 2 members, snapshots after 2262 bytes, idle groups rest, slow reads, with snapshots at the end
+117 observer 1 4 0
+131 do 2 2 1000000
+135 restore 3 10016 30
+135 power 1 6 56
+169 restore 2 10040 1000000
+180 add 2 6 4
+246 wipe 3 6 21
+690 power 1 5 12
+707 do 4 21 1000000
+716 do 4 22 1000000
+830 restore 2 10328 60
+855 restore 1 10368 1000000
+2146 do 2 87 1000000
+2165 power 4 10 5
+2243 revert 1 0 14`,
+	},
+	{
 		name:   "all disks are to hang while a preferred member is being elected",
 		undo:   replace("internal/replica/sim/machine/trials_days.go", `g.ledIn == g.highestTerm()`, `true`),
 		breaks: mutants.NoFalseAlarm,

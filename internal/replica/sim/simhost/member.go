@@ -306,7 +306,7 @@ func (m *Member) Ended() error {
 	if jobsPending || writePending {
 		return nil
 	}
-	_ = m.runner.Finish(m.err)
+	m.runner.Finish(m.err)
 	m.release()
 	m.observed.calls.Close()
 	return m.err

@@ -1,0 +1,191 @@
+//go:build slow
+
+package replica_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/raftlog/memfs"
+	"github.com/raft/raft/replica"
+)
+
+// interruptCommits ends all processes before the Commit of a further command has returned `err`.
+func (c *cachedCluster) interruptCommits(err error, power bool, meanwhile func(id uint64)) {
+	hangs := make(chan struct{})
+	c.set(func(m *cached) { m.commitErr, m.inCommit = err, func() { <-hangs } })
+	_, doErr := c.Member(1).Do(within(c.t, time.Second), 1)
+	require.ErrorIs(c.t, doErr, context.DeadlineExceeded)
+	c.total++
+	c.endInCalls(hangs, power, meanwhile)
+}
+
+// requireWhole lets the log be compacted, and then drops the cache.
+func (c *cachedCluster) requireWhole() {
+	c.t.Helper()
+	c.compact(nil)
+	c.restart(true, nil)
+	c.add()
+	c.requireUsual()
+}
+
+func failWritesIf(noRoom *atomic.Bool) func(memfs.OpKind) error {
+	return func(kind memfs.OpKind) error {
+		if kind == memfs.Write && noRoom.Load() {
+			return syscall.ENOSPC
+		}
+		return nil
+	}
+}
+
+func TestKillDuringAFailingCommitLosesNoCommand(t *testing.T) {
+	t.Parallel()
+	for _, members := range []int{1, 3} {
+		for _, full := range []bool{false, true} {
+			runInBubble(t, fmt.Sprint(members, full), func(t *testing.T) {
+				var noRoom atomic.Bool
+				c := newCachedCluster(t, members, false)
+				c.restartWithFaults(failWritesIf(&noRoom))
+				noRoom.Store(full)
+				c.interruptCommits(syscall.EIO, false, nil)
+				c.add()
+				c.restart(false, func(uint64) { noRoom.Store(false) })
+				assert.Contains(t, statusOf(c.Member(1)).Notice, "was interrupted")
+				c.requireWhole()
+			})
+		}
+	}
+}
+
+func TestKillDuringTheFailingCommitOfARestoreLosesNoCommand(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCachedCluster(t, 3, false)
+		m := c.machines[3]
+		require.NoError(t, c.Stop(3))
+		delete(c.machines, 3)
+		for range 3 {
+			c.compact(nil)
+		}
+		hangs := make(chan struct{})
+		m.commitErr, m.inCommit, c.machines[3] = syscall.EIO, func() { <-hangs }, m
+		c.Start(3)
+		time.Sleep(time.Minute)
+		m.with(func() { require.Equal(t, 1, m.restores) })
+		c.endInCalls(hangs, false, nil)
+		c.requireWhole()
+	})
+}
+
+func TestFailedCommitThatTheDirectoryCannotRecordLosesNoCommand(t *testing.T) {
+	t.Parallel()
+	for name, before := range map[string]bool{"the directory fails before": true, "it fails meanwhile": false} {
+		runInBubble(t, name, func(t *testing.T) {
+			var broken atomic.Bool
+			c := newCachedCluster(t, 1, false)
+			c.restartWithFaults(failIf(&broken))
+			broken.Store(before)
+			c.set(func(m *cached) { m.commitErr, m.inCommit = syscall.EIO, func() { broken.Store(true) } })
+			_, err := c.Member(1).Do(within(t, time.Minute), 1)
+			require.ErrorIs(t, err, replica.ErrUnknownOutcome)
+			c.total++
+			require.ErrorIs(t, c.Stop(1), syscall.EIO)
+			broken.Store(false)
+			c.set(func(m *cached) { m.commitErr, m.inCommit = nil, nil })
+			c.Start(1)
+			c.requireWhole()
+		})
+	}
+}
+
+// failMarks lets changes of the mark of Commit fail, on all members.
+func (c *cachedCluster) failMarks(fault func(memfs.OpKind) error) {
+	c.restart(false, func(id uint64) {
+		c.Disk(id).Fault = func(op memfs.Op) error {
+			if strings.Contains(op.Name, "unsynced-commit") {
+				return fault(op.Kind)
+			}
+			return nil
+		}
+	})
+	c.add()
+	time.Sleep(time.Minute)
+}
+
+// The way out is to repair the disks, and to start the members again.
+func TestAllMembersStopIfNoneCanMarkACommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var broken atomic.Bool
+		c := newCachedCluster(t, 3, false)
+		c.failMarks(failIf(&broken))
+		broken.Store(true)
+		_, err := c.Member(1).Do(within(t, time.Minute), 1)
+		require.ErrorIs(t, err, replica.ErrUnknownOutcome)
+		c.total++
+		time.Sleep(time.Minute)
+		assert.ErrorContains(t, c.Member(1).Err(), "cannot record that the state machine's Commit begins")
+		c.restart(false, func(uint64) { broken.Store(false) })
+		c.add()
+		c.requireUsual()
+	})
+}
+
+func TestTwinsOfAKillDuringCommitNeedNoWholeSnapshot(t *testing.T) {
+	t.Parallel()
+	for name, twin := range map[string]func(*testing.T) *cachedCluster{
+		"a kill after Commit": func(t *testing.T) *cachedCluster {
+			c := newCachedCluster(t, 3, false)
+			c.restart(false, nil)
+			return c
+		},
+		"a kill after Commit, on full disks that copy on write": func(t *testing.T) *cachedCluster {
+			var noRoom atomic.Bool
+			c := newCachedCluster(t, 3, false)
+			c.failMarks(failWritesIf(&noRoom))
+			noRoom.Store(true)
+			for range 2 {
+				c.add()
+				c.restart(false, nil)
+			}
+			return c
+		},
+		"Close during Commit": func(t *testing.T) *cachedCluster {
+			c := newCachedCluster(t, 1, false)
+			c.set(func(m *cached) { m.inCommit = func() { time.Sleep(2 * time.Second) } })
+			_, err := c.Member(1).Do(within(t, time.Second), 1)
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			c.total++
+			require.NoError(t, c.Stop(1))
+			names, err := c.Disk(1).List(c.Dir(1))
+			require.NoError(t, err)
+			assert.False(t, slices.ContainsFunc(names, func(name string) bool { return strings.Contains(name, "unsynced") }), names)
+			c.Start(1)
+			return c
+		},
+		"an error that is safe to retry": func(t *testing.T) *cachedCluster {
+			c := newCachedCluster(t, 1, false)
+			c.set(func(m *cached) { m.commitErr = errBusy })
+			_, err := c.Member(1).Do(within(t, time.Minute), 1)
+			require.ErrorIs(t, err, replica.ErrUnknownOutcome)
+			c.total++
+			c.restart(false, func(uint64) { c.set(func(m *cached) { m.commitErr = nil }) })
+			return c
+		},
+		"a Rewriter": func(t *testing.T) *cachedCluster {
+			c := newClusterOfCached(t, 3, func(m *cached) summing { return cachedRewriter{m} })
+			c.interruptCommits(nil, false, nil)
+			return c
+		},
+	} {
+		runInBubble(t, name, func(t *testing.T) { twin(t).requireUsual() })
+	}
+}
