@@ -68,11 +68,11 @@ func (c *commits) measure(b Batch) {
 	}
 }
 
-// bare returns c.quickest without the work of a command. After a start under load, no Commit without one may come.
+// bare returns c.quickest without the work of a dear command. After a start under load, no Commit without one may come.
 func (c *commits) bare() time.Duration {
 	const harmless = patientPlenty / windowPauses // at most doubles a batch
 	if !c.sawEmpty && c.work.n > 0 && c.quickest > harmless {
-		return max(harmless, c.quickest-c.work.low())
+		return max(harmless, c.quickest-dearest*c.work.low())
 	}
 	return c.quickest
 }

@@ -9,6 +9,20 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "a command that is much dearer than most does not pass for a slow disk after a restart",
+		undo:   replace("internal/replica/admission/commits.go", `c.quickest-dearest*c.work.low()`, `c.quickest-c.work.low()`),
+		breaks: mutants.Progress,
+		onDisk: true,
+		schedule: `seed 12123176, 1 members, snapshots after 10573 bytes, idle groups rest
+0 work 1 140 1
+13812 import 1 96 0
+31573 import 1 165 0
+31573 users 1 1 120
+31573 timeout 0 0 0
+34804 kill 1 1 24
+59570 import 1 73 0`,
+	},
+	{
 		name:   "a context of Leading is not valid again after a repair whose snapshot includes a restore",
 		undo:   replace("internal/replica/engine/repairing.go", `g.repairing.corruptions++`, ``),
 		breaks: mutants.BoundProposals,
