@@ -60,10 +60,15 @@ func (s *State) disown(why error) {
 }
 
 func (r *Record) refusal() error {
-	return fmt.Errorf("%w: this member bootstrapped a single-member cluster, but %s. If this member belongs to "+
+	return foundedAgain{fmt.Errorf("replica: this member bootstrapped a single-member cluster, but %s. If this member belongs to "+
 		"that cluster, correct its address and Peers, and run raftctl set-aside --former: its commands since the bootstrap "+
-		"are lost. Only if the clusters are unrelated, stop any leftover member, correct any wrong name, and call Recover on the directory", base.ErrIdentity, r.Refused)
+		"are lost. Only if the clusters are unrelated, stop any leftover member, correct any wrong name, and call Recover on the directory", r.Refused)}
 }
+
+// foundedAgain matches ErrIdentity, whose advice does not apply to it.
+type foundedAgain struct{ error }
+
+func (foundedAgain) Unwrap() error { return base.ErrIdentity }
 
 // rejectedWithoutLog ends a new member that needs the answer of the host that rejects it.
 func (s *State) rejectedWithoutLog(e Rejected) {
