@@ -88,8 +88,8 @@ func isReference(machine reflect.Value) bool {
 
 // Snapshot makes this member store a snapshot that includes every command acknowledged before the call, unless it
 // already has one. Members also take snapshots automatically; call Snapshot to speed up the next restart. For a
-// [Persistent] state machine, Snapshot only calls Sync and records the log index. Use [Member.Backup] to get a copy
-// of the state.
+// [Persistent] state machine, Snapshot normally only calls Sync and records the log index. Use [Member.Backup] to get
+// a copy of the state.
 //
 // Like Read, Snapshot needs a majority. See [Member.Backup] for its timeouts.
 func (m *Member[M, C, R]) Snapshot(ctx context.Context) error { return m.member.Snapshot(ctx) }

@@ -32,6 +32,9 @@ type HostMetrics struct {
 	Split int
 	// FilesMissing is the number of running groups with Status.FilesMissing.
 	FilesMissing int
+	// Unsynced is the number of running groups whose snapshots hold the whole state, because a Sync or Commit of their
+	// [Persistent] state machine has failed, or was interrupted.
+	Unsynced int
 	// Unready is the number of running groups whose member on this host is not ready (see Status.Unready). Troubled
 	// is the number whose member on this host has a health problem (see MemberStatus.Trouble). Spare is how many
 	// more voter failures the weakest group can tolerate (see Status.Spare), or 0 if this host has joined no group.
@@ -138,6 +141,7 @@ func (m *HostMetrics) addGroups(running []host.GroupSummary, up map[uint64]bool)
 		m.Differing += oneIf(g.Differs)
 		m.Split += oneIf(g.Split)
 		m.FilesMissing += oneIf(g.FilesMissing)
+		m.Unsynced += oneIf(g.Unsynced)
 		m.Resting += oneIf(g.Resting)
 		m.Backlog += g.Unapplied
 		m.SnapshotSize += g.SnapshotSize

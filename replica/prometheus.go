@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"time"
 
+	"github.com/raft/raft/internal/replica/base"
 	"github.com/raft/raft/internal/replica/series"
 	"github.com/raft/raft/internal/sys/metrics"
 )
@@ -91,6 +93,7 @@ func (m HostMetrics) WritePrometheus(w io.Writer) error {
 	p.Add(series.GroupsDegraded, m.Degraded)
 	p.Add(series.GroupsResting, m.Resting)
 	p.Add(series.GroupsDiverged, m.Diverged)
+	p.Add(series.GroupsUnsynced, m.Unsynced)
 	p.Add(series.GroupsDiffering, m.Differing)
 	p.Add(series.GroupsUnready, m.Unready)
 	p.Add(series.Troubled, oneIf(m.Troubled > 0))
@@ -174,6 +177,7 @@ func (p *page) addStatus(s *Status) {
 	p.Add(series.FilesMissing, oneIf(s.FilesMissing))
 	p.Add(series.Diverged, oneIf(diverged))
 	p.Add(series.DivergedSelf, oneIf(refuses))
+	p.Add(series.Unsynced, oneIf(slices.Contains(s.NoticeCauses, base.CauseUnsynced)))
 	p.Add(series.Differs, oneIf(differs))
 }
 

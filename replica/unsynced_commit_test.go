@@ -4,6 +4,7 @@ package replica_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -136,6 +137,22 @@ func TestAllMembersStopIfNoneCanMarkACommit(t *testing.T) {
 		c.restart(false, func(uint64) { broken.Store(false) })
 		c.add()
 		c.requireUsual()
+	})
+}
+
+func TestMetricsShowWhichGroupsAreUnsynced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHosts(t, 1)
+		for group, failure := range []error{nil, syscall.EIO} {
+			m, err := replica.Start(t.Context(), h.hosts[1], replica.Group{ID: uint64(group + 1), Members: map[uint64]string{1: h.Address(1)}},
+				&cached{cache: map[uint64]int{}, disk: map[uint64]int{}, syncErr: failure})
+			require.NoError(t, err)
+			require.ErrorIs(t, m.Snapshot(within(t, time.Minute)), failure)
+			var page strings.Builder
+			require.NoError(t, errors.Join(m.Metrics().WritePrometheus(&page), h.hosts[1].Metrics().WritePrometheus(&page)))
+			assert.Regexp(t, fmt.Sprintf(`\nreplica_unsynced\{.*\} %d\n`, group), page.String())
+			assert.Regexp(t, fmt.Sprintf(`\nreplica_groups_unsynced\{.*\} %d\n`, group), page.String())
+		}
 	})
 }
 

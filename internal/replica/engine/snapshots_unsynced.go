@@ -20,7 +20,7 @@ func (e *Engine) SetUnsynced(g *Group, unsynced bool) {
 }
 
 const unsyncedText = "files may lack commits, because its Sync or Commit has failed or was interrupted; snapshots now hold the whole state, " +
-	"and need that much disk space: check the disk, let the member take a snapshot (raftctl snapshot), and then restart it"
+	"and need that much disk space: check the disk, run raftctl snapshot with only this member's URL, and then restart it"
 
 func (g *Group) warnOfUnsynced() {
 	if g.snapshots.unsynced {

@@ -101,6 +101,8 @@ var (
 		"1 if the states of the members differ.")
 	DivergedSelf = Member.Gauge("replica_diverged_self",
 		"1 if this member refuses reads and commands, because its state has diverged.")
+	Unsynced = Member.Gauge("replica_unsynced",
+		"1 if the state machine's files may lack commits, so that snapshots hold the whole state until a restart.")
 	Differs = Member.Gauge("replica_differs",
 		"1 if the snapshots of the members have different bytes. Their states may be equal.")
 )
@@ -123,6 +125,8 @@ var (
 		"Groups on this host whose members have different states.")
 	GroupsDiffering = Host.Gauge("replica_groups_differing",
 		"Groups on this host whose members have snapshots with different bytes. Their states may be equal.")
+	GroupsUnsynced = Host.Gauge("replica_groups_unsynced",
+		"Groups on this host whose state machine's files may lack commits, so that snapshots hold the whole state until a restart.")
 	GroupsUnready = Host.Gauge("replica_groups_unready",
 		"Groups whose member on this host is not ready.")
 )
