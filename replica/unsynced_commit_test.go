@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -56,7 +56,12 @@ func TestKillDuringAFailingCommitLosesNoCommand(t *testing.T) {
 			runInBubble(t, fmt.Sprint(members, full), func(t *testing.T) {
 				var noRoom atomic.Bool
 				c := newCachedCluster(t, members, false)
-				c.restartWithFaults(failWritesIf(&noRoom))
+				c.restartWithFaults(func(kind memfs.OpKind) error {
+					if noRoom.Load() && (kind == memfs.Create || kind == memfs.Rename) {
+						return syscall.ENOSPC
+					}
+					return nil
+				})
 				noRoom.Store(full)
 				c.interruptCommits(syscall.EIO, false, nil)
 				c.add()
@@ -112,7 +117,7 @@ func TestFailedCommitThatTheDirectoryCannotRecordLosesNoCommand(t *testing.T) {
 func (c *cachedCluster) failMarks(fault func(memfs.OpKind) error) {
 	c.restart(false, func(id uint64) {
 		c.Disk(id).Fault = func(op memfs.Op) error {
-			if strings.Contains(op.Name, "unsynced-commit") {
+			if strings.HasSuffix(op.Name, "replica.commits") {
 				return fault(op.Kind)
 			}
 			return nil
@@ -140,6 +145,44 @@ func TestAllMembersStopIfNoneCanMarkACommit(t *testing.T) {
 	})
 }
 
+// A file system that copies on write needs room for each write.
+func TestCommitsWaitForRoomForTheirMarks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var noRoom atomic.Bool
+		c := newCachedCluster(t, 3, false)
+		c.failMarks(failWritesIf(&noRoom))
+		noRoom.Store(true)
+		_, err := c.Member(1).Do(within(t, time.Minute), 1)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		c.total++
+		require.NoError(t, c.Stop(3), "it stops waiting")
+		noRoom.Store(false)
+		c.Start(3)
+		c.add()
+		c.requireUsual()
+	})
+}
+
+// The first start follows an upgrade.
+func TestPersistentMemberStartsOnADiskThatTakesNoFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCachedCluster(t, 1, false)
+		require.NoError(t, c.Stop(1))
+		require.NoError(t, c.Disk(1).Remove(filepath.Join(c.Dir(1), "replica.commits")))
+		c.Disk(1).Fault = func(op memfs.Op) error {
+			if op.Kind == memfs.Create {
+				return syscall.ENOSPC
+			}
+			return nil
+		}
+		for range 3 {
+			c.Start(1)
+			c.add()
+			require.NoError(t, c.Stop(1))
+		}
+	})
+}
+
 func TestMetricsShowWhichGroupsAreUnsynced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHosts(t, 1)
@@ -164,17 +207,6 @@ func TestTwinsOfAKillDuringCommitNeedNoWholeSnapshot(t *testing.T) {
 			c.restart(false, nil)
 			return c
 		},
-		"a kill after Commit, on full disks that copy on write": func(t *testing.T) *cachedCluster {
-			var noRoom atomic.Bool
-			c := newCachedCluster(t, 3, false)
-			c.failMarks(failWritesIf(&noRoom))
-			noRoom.Store(true)
-			for range 2 {
-				c.add()
-				c.restart(false, nil)
-			}
-			return c
-		},
 		"Close during Commit": func(t *testing.T) *cachedCluster {
 			c := newCachedCluster(t, 1, false)
 			c.set(func(m *cached) { m.inCommit = func() { time.Sleep(2 * time.Second) } })
@@ -182,9 +214,6 @@ func TestTwinsOfAKillDuringCommitNeedNoWholeSnapshot(t *testing.T) {
 			require.ErrorIs(t, err, context.DeadlineExceeded)
 			c.total++
 			require.NoError(t, c.Stop(1))
-			names, err := c.Disk(1).List(c.Dir(1))
-			require.NoError(t, err)
-			assert.False(t, slices.ContainsFunc(names, func(name string) bool { return strings.Contains(name, "unsynced") }), names)
 			c.Start(1)
 			return c
 		},

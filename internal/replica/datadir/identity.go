@@ -37,6 +37,8 @@ type Identity struct {
 
 	mu     notify.Mutex // held while the file is changed
 	record atomic.Pointer[IdentityRecord]
+
+	commits commitSlots
 }
 
 // IdentityRecord is the content of the identity file, as JSON. Some fields were renamed, but their

@@ -121,5 +121,5 @@ func (m Marks) remove(kind string) (removed bool, _ error) {
 // ClearAll removes the marks of all kinds.
 func (m Marks) ClearAll() error {
 	return errors.Join(m.Clear(MarkCorrupt), m.Clear(MarkRepairing), m.Clear(MarkFlawed), m.Clear(MarkComparing),
-		m.Clear(markFindings), m.ClearUnsynced(), m.Clear(markCommitting), m.Clear(markCommittingFull))
+		m.Clear(markFindings), m.ClearUnsynced())
 }

@@ -2,132 +2,177 @@ package datadir
 
 import (
 	"bytes"
+	"encoding/binary"
+	"errors"
 	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
 
+	"github.com/raft/raft/internal/replica/disk"
+	"github.com/raft/raft/internal/sys/notify"
 	"github.com/raft/raft/internal/sys/oserr"
 	"github.com/raft/raft/raftlog"
 )
 
+// The file commitsName tells the next process which groups were in a Commit, whose fsync may have failed unseen.
+// Each such Commit has a slot: the id of its group, and slotBegun. Any other content is a free slot.
+//
+// All groups share the file, and it stays open and keeps its size. So a Commit needs neither room nor a descriptor.
+// A slot is not synced, because only the system's cache can hide a failure.
 const (
-	// markCommitting exists while a member runs. It begins with commitBegun until a Commit is known to have succeeded.
-	// It is never synced, because only the system's cache can hide a failure.
-	markCommitting = "unsynced-commit"
-	// markCommittingFull is the name of that file while it cannot be written. It counts by its name.
-	markCommittingFull = "unsynced-commit-full"
+	commitsName = "replica.commits"
+	commitsRoom = 4096
+	slotBegun   = " commits"
+	idSize      = 8
+	slotSize    = idSize + len(slotBegun)
 )
 
-var commitBegun, commitEnded = []byte("1"), []byte("0")
-
-// CommitMark tells the next process that this one has ended during a Commit, whose fsync may have failed unseen.
-// Its file stays open, so that a lack of descriptors stops no member. A nil CommitMark marks nothing.
-type CommitMark struct {
-	marks Marks
-	file  raftlog.File // nil after a failed write
-	// begun: End has yet to follow. renamed: the file is called markCommittingFull.
-	begun, renamed bool
+// commitSlots is that file.
+type commitSlots struct {
+	mu    notify.Mutex
+	users int
+	file  raftlog.File // nil without users
+	slots []commitSlot // up to the last one that was ever taken
+	dirty bool
+	// buffer saves an allocation in each write.
+	buffer [slotSize]byte
 }
 
-// interruptedCommit returns the kind of the mark that an earlier process has left during a Commit, or "".
-func (m Marks) interruptedCommit() (kind string, _ error) {
-	if _, exists, err := m.firstLine(markCommittingFull); exists || err != nil {
-		return markCommittingFull, err
-	}
-	if line, _, err := m.firstLine(markCommitting); bytes.HasPrefix(line, commitBegun) || err != nil {
-		return markCommitting, err
-	}
-	return "", nil
+type commitSlot struct {
+	group uint64
+	taken bool
 }
 
-// KeepInterruptedCommit turns such a mark into MarkUnsynced. It must precede OpenCommitMark.
-func (m Marks) KeepInterruptedCommit() error {
-	kind, err := m.interruptedCommit()
-	if kind == "" || err != nil {
-		return err
-	}
-	return m.Set(MarkUnsynced, kind, errInterrupted)
-}
+func (m Marks) commitsPath() string { return filepath.Join(m.Dir(), commitsName) }
 
-// OpenCommitMark creates the file of that mark.
-func (m Marks) OpenCommitMark() (*CommitMark, error) {
-	c := &CommitMark{marks: m}
-	err := c.open()
-	if oserr.NoRoom(err) && m.me.giveSpare(m.Path(markCommitting)) == nil {
-		err = c.open()
+// readSlots also returns the size of the file, which is 0 if it is missing.
+func (m Marks) readSlots() (slots []commitSlot, size int, _ error) {
+	content, err := disk.ReadFile(m.me.fs, m.commitsPath())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, 0, fmt.Errorf("replica: %w", err)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("replica: %w", err)
-	}
-	return c, nil
-}
-
-// Begin makes Unsynced report a failure to the next process, unless End follows. After an error, Commit must not run.
-func (c *CommitMark) Begin() error {
-	if c == nil {
-		return nil
-	}
-	if !c.renamed {
-		if err := c.write(commitBegun); err != nil {
-			if renameErr := c.rename(markCommitting, markCommittingFull); renameErr != nil {
-				return fmt.Errorf("the data directory cannot record that the state machine's Commit begins: %w, and %w", err, renameErr)
-			}
-			c.renamed = true
+	for at := 0; at+slotSize <= len(content); at += slotSize {
+		if id, begun := bytes.CutSuffix(content[at:at+slotSize], []byte(slotBegun)); begun {
+			slots = append(slots, make([]commitSlot, at/slotSize-len(slots))...)
+			slots = append(slots, commitSlot{group: binary.LittleEndian.Uint64(id), taken: true})
 		}
 	}
-	c.begun = true
+	return slots, len(content), nil
+}
+
+// commitBegun reports whether BeginCommit lacks its EndCommit, in this process or an earlier one.
+func (m Marks) commitBegun() (_ bool, err error) {
+	c := &m.me.commits
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	slots := c.slots
+	if c.users == 0 {
+		slots, _, err = m.readSlots()
+	}
+	return slices.Contains(slots, commitSlot{group: m.group, taken: true}), err
+}
+
+// OpenCommits must precede BeginCommit and EndCommit. Unless it fails, CloseCommits must follow.
+func (m Marks) OpenCommits() error {
+	c := &m.me.commits
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.users == 0 {
+		slots, size, err := m.readSlots()
+		if err != nil {
+			return err
+		}
+		file, err := m.openCommitsFile(size)
+		if oserr.NoRoom(err) && len(slots) == 0 && m.me.giveSpare(m.commitsPath()) == nil {
+			file, err = m.me.fs.Open(m.commitsPath(), false)
+		}
+		if err != nil {
+			return fmt.Errorf("replica: %w", err)
+		}
+		c.file, c.slots = file, slots
+	}
+	c.users++
 	return nil
 }
 
-// End undoes Begin. If it fails, a start errs on the safe side, unless a later End or Close succeeds.
-func (c *CommitMark) End() {
-	if c == nil || !c.begun && !c.renamed {
+// openCommitsFile reserves the room of the file, which has this size so far.
+func (m Marks) openCommitsFile(size int) (raftlog.File, error) {
+	f, err := m.me.fs.Open(m.commitsPath(), true)
+	if err != nil || size >= commitsRoom {
+		return f, err
+	}
+	if _, err = f.WriteAt(make([]byte, commitsRoom-size), int64(size)); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	_ = errors.Join(f.Sync(), m.me.fs.SyncDir(m.Dir())) // if the file is lost, the next start makes it again
+	return f, nil
+}
+
+// CloseCommits undoes OpenCommits.
+func (m Marks) CloseCommits() {
+	c := &m.me.commits
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.users--; c.users > 0 {
 		return
 	}
-	c.begun = false
-	if c.renamed = c.renamed && c.rename(markCommittingFull, markCommitting) != nil; !c.renamed {
-		_ = c.write(commitEnded)
+	if c.dirty {
+		_ = c.file.Sync() // otherwise a power failure may revive a slot, which errs on the safe side
 	}
+	_ = c.file.Close()
+	c.file, c.slots, c.dirty = nil, nil, false
 }
 
-// Close removes the file, unless a Begin lacks its End.
-func (c *CommitMark) Close() {
-	if c == nil {
-		return
+// BeginCommit makes Unsynced report a failure to the next process, unless EndCommit follows. After an error, Commit must not run.
+func (m Marks) BeginCommit() error {
+	c := &m.me.commits
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	own := commitSlot{group: m.group, taken: true}
+	if slices.Contains(c.slots, own) {
+		return nil
 	}
-	c.close()
-	if !c.begun {
-		_, _ = c.marks.remove(markCommitting)
-		_, _ = c.marks.remove(markCommittingFull)
+	i := slices.Index(c.slots, commitSlot{})
+	if i < 0 {
+		i, c.slots = len(c.slots), append(c.slots, commitSlot{})
 	}
+	if err := c.write(i*slotSize, append(binary.LittleEndian.AppendUint64(c.buffer[:0], m.group), slotBegun...)); err != nil {
+		return err
+	}
+	c.slots[i] = own
+	return nil
 }
 
-func (c *CommitMark) open() error {
-	f, err := c.marks.me.fs.Open(c.marks.Path(markCommitting), true)
-	if err == nil {
-		c.file = f
-	}
-	return err
-}
-
-func (c *CommitMark) close() {
-	if c.file != nil {
-		_ = c.file.Close()
-		c.file = nil
-	}
-}
-
-func (c *CommitMark) write(content []byte) error {
-	if c.file == nil {
-		if err := c.open(); err != nil {
-			return err
+// EndCommit undoes BeginCommit, also that of an earlier process. If the write fails, a start errs on the safe side.
+func (m Marks) EndCommit() {
+	c := &m.me.commits
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i, slot := range c.slots {
+		if slot.taken && slot.group == m.group {
+			clear(c.buffer[:])
+			_ = c.write(i*slotSize+idSize, c.buffer[idSize:])
+			c.slots[i] = commitSlot{}
 		}
 	}
-	_, err := c.file.WriteAt(content, 0)
-	if err != nil {
-		c.close() // Windows renames no open file
-	}
+}
+
+func (c *commitSlots) write(at int, content []byte) error {
+	c.dirty = true
+	_, err := c.file.WriteAt(content, int64(at))
 	return err
 }
 
-func (c *CommitMark) rename(from, to string) error {
-	return oserr.RetryInUse(func() error { return c.marks.me.fs.Rename(c.marks.Path(from), c.marks.Path(to)) })
+// forgetCommit is EndCommit for a caller that has not called OpenCommits.
+func (m Marks) forgetCommit() error {
+	if begun, err := m.commitBegun(); !begun {
+		return err
+	}
+	if err := m.OpenCommits(); err != nil {
+		return err
+	}
+	defer m.CloseCommits()
+	m.EndCommit()
+	return nil
 }

@@ -69,14 +69,14 @@ func (m Marks) Unsynced() (cause, err error) {
 	}
 	content, _, err := m.firstLine(markSyncing)
 	_, full, fullErr := m.firstLine(markSyncingFull)
-	commit, commitErr := m.interruptedCommit()
-	if len(content) > 0 || full || commit != "" && commitErr == nil {
+	committing, commitErr := m.commitBegun()
+	if len(content) > 0 || full || committing {
 		return errInterrupted, nil
 	}
 	return nil, cmp.Or(err, fullErr, commitErr)
 }
 
-// ClearUnsynced removes all these marks, except for a CommitMark.
+// ClearUnsynced removes all these marks.
 func (m Marks) ClearUnsynced() error {
-	return errors.Join(m.Clear(MarkResynced), m.EndSync(), m.Clear(MarkUnsynced))
+	return errors.Join(m.Clear(MarkResynced), m.EndSync(), m.forgetCommit(), m.Clear(MarkUnsynced))
 }

@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raft/raft/internal/replica/datadir"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/raftpb"
 )
@@ -26,14 +25,14 @@ type diskMachine struct {
 	took time.Duration
 	// unsynced is nil unless the machine's files may lack commits.
 	unsynced atomic.Pointer[unsynced]
-	// mark is nil for a rewriter.
-	mark *datadir.CommitMark
+	// isMarked: each Commit is marked in advance (syncs_commit.go).
+	isMarked bool
 }
 
 func (r *Runner) commit(index uint64) error {
 	d, began := r.disk, r.clock()
 	defer func() { d.took = r.clock() - began }()
-	if err := d.mark.Begin(); err != nil {
+	if err := r.beginCommit(r.Stopped); err != nil {
 		return err
 	}
 	err := call("Commit", func() error { return d.Commit(index) })

@@ -26,7 +26,7 @@ func (r *Runner) open(ctx context.Context, cfg *engine.GroupConfig) error {
 	if err != nil {
 		return err
 	}
-	if err := r.readUnsynced(); err != nil {
+	if err := errors.Join(r.readUnsynced(), r.openMarks()); err != nil {
 		return err
 	}
 	usable, err := r.files.Usable(cfg.Logger, cfg.Log)

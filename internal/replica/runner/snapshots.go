@@ -44,7 +44,7 @@ func (r *Runner) restoreFile(stopped func() error, info *base.SnapshotInfo) erro
 	err := ReplaceState(r.machine, info.Index, info.Term, func() error {
 		err := r.files.Restore(stopped, info, func(state io.Reader) error { return private.Wrap(r.machine.Restore(state)) })
 		if err == nil && r.disk != nil {
-			err = r.disk.mark.Begin()
+			err = r.beginCommit(stopped)
 			commits = err == nil
 		}
 		return err

@@ -45,9 +45,6 @@ func (r *Runner) unsynced() *unsynced {
 
 // readUnsynced learns at a start whether an earlier process has seen a failure.
 func (r *Runner) readUnsynced() error {
-	if err := r.openCommitMark(); err != nil {
-		return err
-	}
 	cause, err := r.marks.Unsynced()
 	if cause != nil && r.disk != nil {
 		u := &unsynced{cause: cause}
@@ -58,37 +55,6 @@ func (r *Runner) readUnsynced() error {
 		return err
 	}
 	return err
-}
-
-// openCommitMark prepares the mark of this process, without losing that of the last one.
-func (r *Runner) openCommitMark() (err error) {
-	if r.disk == nil {
-		return nil
-	}
-	if err = r.marks.KeepInterruptedCommit(); err == nil && !has[rewriter](r.disk.Persistent) {
-		r.disk.mark, err = r.marks.OpenCommitMark()
-	}
-	return err
-}
-
-// endCommit is called with the result of each Commit whose mark has begun, and returns it.
-func (r *Runner) endCommit(err error) error {
-	if !isLoss(r.noteFailedWrite(err)) && r.markUnsynced() == nil { // otherwise only this mark remembers the failure
-		r.disk.mark.End()
-	}
-	return err
-}
-
-// closeMarks is called when the member has ended. `recorded` says whether each failure and damage has its own mark.
-func (r *Runner) closeMarks(recorded bool) {
-	if r.disk == nil {
-		return
-	}
-	if recorded {
-		_ = r.marks.EndSync() // if it stays, a start errs on the safe side
-		r.disk.mark.End()
-	}
-	r.disk.mark.Close()
 }
 
 // followRollback is called at a start. Only version 0.14 writes a snapshot without the state after a whole one that a

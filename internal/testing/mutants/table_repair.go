@@ -104,7 +104,7 @@ var tableRepair = []Mutant{
 		New:      `if (!rewrites || true) && (`,
 	},
 	{
-		Number: "214d", Name: "failed-commit-is-forgotten", File: "internal/replica/runner/syncs.go",
+		Number: "214d", Name: "failed-commit-is-forgotten", File: "internal/replica/runner/syncs_commit.go",
 		Change:   "After an fsync has failed in Commit, the next process trusts the files.",
 		Expected: rules(Recovery),
 		Test:     "TestFailedWriteOfTheMachineLosesNoCommand",
@@ -137,12 +137,12 @@ var tableRepair = []Mutant{
 		New:      `if false {`,
 	},
 	{
-		Number: "214h", Name: "kill-hides-a-failed-commit", File: "internal/replica/runner/syncs.go",
+		Number: "214h", Name: "kill-hides-a-failed-commit", File: "internal/replica/runner/syncs_commit.go",
 		Test:     "TestKillDuringAFailingCommitLosesNoCommand",
 		Change:   "A Commit is not marked in advance. A process that ends in a failing one leaves files that the next one trusts.",
 		Expected: rules(Recovery),
-		Old:      `r.disk.mark, err = r.marks.OpenCommitMark()`,
-		New:      `_ = err`,
+		Old:      `if r.disk == nil || has[rewriter](r.disk.Persistent) {`,
+		New:      `if true {`,
 	},
 	{
 		Number: "212a", Name: "damaged-majority-keeps-its-limit", File: "internal/replica/engine/repairing.go",

@@ -58,8 +58,8 @@ func (h *machineHost) flake(op memfs.Op) error {
 	if r.now >= f.until || strings.HasPrefix(op.Name, "log") || strings.HasPrefix(op.Name, "snapshots") {
 		return nil
 	}
-	if op.Kind == memfs.Rename && strings.Contains(op.Name, "unsynced-commit") {
-		return nil // only a file system that takes no change refuses both a write and its stand-in, and then the log fails too
+	if op.Kind == memfs.Write && op.Name == "replica.commits" {
+		return nil // like the log, that file is open and has its room, and the member cannot go on without it
 	}
 	if r.plan.noise(h.id, uint64(op.Number), salt)%max(f.oneIn, 1) > 0 {
 		return nil
