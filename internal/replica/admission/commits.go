@@ -72,7 +72,7 @@ func (c *commits) measure(b Batch) {
 func (c *commits) bare() time.Duration {
 	const harmless = patientPlenty / windowPauses // at most doubles a batch
 	if !c.sawEmpty && c.work.n > 0 && c.quickest > harmless {
-		return max(harmless, c.quickest-dearest*c.work.low())
+		return max(harmless, c.quickest-c.work.single())
 	}
 	return c.quickest
 }

@@ -57,8 +57,7 @@ func (s *sample) mean() time.Duration { return time.Duration(s.w / s.n) }
 // low returns the mean less about two standard errors. If a few batches have caused most of the work, the mean may be
 // just bad luck. A single one hardly counts at all.
 func (s *sample) low() time.Duration {
-	mean := s.w / s.n
-	deviation := math.Sqrt(max(0, s.ww-2*mean*s.nw+mean*mean*s.nn))
+	mean, deviation := s.w/s.n, s.deviation()
 	// A large batch pulls the mean to itself, and so hides its deviation. Only the rest of the work can show one.
 	evidence := s.w * (1 - s.nn/(s.n*s.n))
 	if deviation >= evidence {
@@ -66,4 +65,16 @@ func (s *sample) low() time.Duration {
 	}
 	trust := 1 - deviation/evidence
 	return time.Duration(mean * trust * trust)
+}
+
+// deviation returns how much the work of all batches differs by chance from what their commands take on average.
+func (s *sample) deviation() float64 {
+	mean := s.w / s.n
+	return math.Sqrt(max(0, s.ww-2*mean*s.nw+mean*mean*s.nn))
+}
+
+// single returns what one command may well take. That is more than low only if the commands differ widely.
+func (s *sample) single() time.Duration {
+	spread := time.Duration(s.deviation() / math.Sqrt(s.n))
+	return s.low() + max(0, 3*spread-s.mean())
 }

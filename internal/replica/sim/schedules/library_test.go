@@ -10,7 +10,7 @@ import (
 var ofLibrary = []saved{
 	{
 		name:   "a command that is much dearer than most does not pass for a slow disk after a restart",
-		undo:   replace("internal/replica/admission/commits.go", `c.quickest-dearest*c.work.low()`, `c.quickest-c.work.low()`),
+		undo:   replace("internal/replica/admission/commits.go", `c.quickest-c.work.single()`, `c.quickest-c.work.low()`),
 		breaks: mutants.Progress,
 		onDisk: true,
 		schedule: `seed 12123176, 1 members, snapshots after 10573 bytes, idle groups rest
