@@ -77,7 +77,7 @@ var tableDivergence = []Mutant{
 		Test:     "TestVerdicts",
 		Expected: rules(Progress),
 		Old:      ` && shared(expected, ids) == len(expected)`,
-		New:      ``,
+		New:      ` && len(expected) >= 0`,
 	},
 	{
 		Number: "735", Name: "erratic-digest-diverges", File: "internal/replica/comparison/digests.go",
