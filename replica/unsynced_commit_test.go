@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -52,17 +53,17 @@ func failWritesIf(noRoom *atomic.Bool) func(memfs.OpKind) error {
 func TestKillDuringAFailingCommitLosesNoCommand(t *testing.T) {
 	t.Parallel()
 	for _, members := range []int{1, 3} {
-		for _, full := range []bool{false, true} {
-			runInBubble(t, fmt.Sprint(members, full), func(t *testing.T) {
+		for _, refused := range [][]memfs.OpKind{nil, {memfs.Write}, {memfs.Create, memfs.Rename}} {
+			runInBubble(t, fmt.Sprint(members, refused), func(t *testing.T) {
 				var noRoom atomic.Bool
 				c := newCachedCluster(t, members, false)
 				c.restartWithFaults(func(kind memfs.OpKind) error {
-					if noRoom.Load() && (kind == memfs.Create || kind == memfs.Rename) {
+					if noRoom.Load() && slices.Contains(refused, kind) {
 						return syscall.ENOSPC
 					}
 					return nil
 				})
-				noRoom.Store(full)
+				noRoom.Store(true)
 				c.interruptCommits(syscall.EIO, false, nil)
 				c.add()
 				c.restart(false, func(uint64) { noRoom.Store(false) })
@@ -117,7 +118,7 @@ func TestFailedCommitThatTheDirectoryCannotRecordLosesNoCommand(t *testing.T) {
 func (c *cachedCluster) failMarks(fault func(memfs.OpKind) error) {
 	c.restart(false, func(id uint64) {
 		c.Disk(id).Fault = func(op memfs.Op) error {
-			if strings.HasSuffix(op.Name, "replica.commits") {
+			if strings.Contains(filepath.Base(op.Name), "commit") {
 				return fault(op.Kind)
 			}
 			return nil
@@ -150,7 +151,12 @@ func TestCommitsWaitForRoomForTheirMarks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var noRoom atomic.Bool
 		c := newCachedCluster(t, 3, false)
-		c.failMarks(failWritesIf(&noRoom))
+		c.failMarks(func(memfs.OpKind) error {
+			if noRoom.Load() {
+				return syscall.ENOSPC
+			}
+			return nil
+		})
 		noRoom.Store(true)
 		_, err := c.Member(1).Do(within(t, time.Minute), 1)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
@@ -205,6 +211,17 @@ func TestTwinsOfAKillDuringCommitNeedNoWholeSnapshot(t *testing.T) {
 		"a kill after Commit": func(t *testing.T) *cachedCluster {
 			c := newCachedCluster(t, 3, false)
 			c.restart(false, nil)
+			return c
+		},
+		"a kill after Commit, on full disks that copy on write": func(t *testing.T) *cachedCluster {
+			var noRoom atomic.Bool
+			c := newCachedCluster(t, 3, false)
+			c.failMarks(failWritesIf(&noRoom))
+			noRoom.Store(true)
+			for range 2 {
+				c.add()
+				c.restart(false, nil)
+			}
 			return c
 		},
 		"Close during Commit": func(t *testing.T) *cachedCluster {

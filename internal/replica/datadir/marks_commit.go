@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -28,12 +29,16 @@ const (
 	slotSize    = idSize + len(slotBegun)
 )
 
+// markCommitting stands in for a slot that lacks room nevertheless. It counts by its name.
+const markCommitting = "unsynced-commit"
+
 // commitSlots is that file.
 type commitSlots struct {
 	mu    notify.Mutex
 	users int
 	file  raftlog.File // nil without users
 	slots []commitSlot // up to the last one that was ever taken
+	named []uint64     // the groups whose markCommitting this process has made
 	dirty bool
 	// buffer saves an allocation in each write.
 	buffer [slotSize]byte
@@ -70,7 +75,8 @@ func (m Marks) commitBegun() (_ bool, err error) {
 	if c.users == 0 {
 		slots, _, err = m.readSlots()
 	}
-	return slices.Contains(slots, commitSlot{group: m.group, taken: true}), err
+	_, named, nameErr := m.firstLine(markCommitting)
+	return named || slices.Contains(slots, commitSlot{group: m.group, taken: true}), cmp.Or(err, nameErr)
 }
 
 // OpenCommits must precede BeginCommit and EndCommit. Unless it fails, CloseCommits must follow.
@@ -84,8 +90,11 @@ func (m Marks) OpenCommits() error {
 			return err
 		}
 		file, err := m.openCommitsFile(size)
-		if oserr.NoRoom(err) && len(slots) == 0 && m.me.giveSpare(m.commitsPath()) == nil {
-			file, err = m.me.fs.Open(m.commitsPath(), false)
+		if oserr.NoRoom(err) {
+			if len(slots) == 0 {
+				_ = m.me.giveSpare(m.commitsPath()) // otherwise the file stays short
+			}
+			file, err = m.me.fs.Open(m.commitsPath(), true)
 		}
 		if err != nil {
 			return fmt.Errorf("replica: %w", err)
@@ -121,7 +130,7 @@ func (m Marks) CloseCommits() {
 		_ = c.file.Sync() // otherwise a power failure may revive a slot, which errs on the safe side
 	}
 	_ = c.file.Close()
-	c.file, c.slots, c.dirty = nil, nil, false
+	c.file, c.slots, c.named, c.dirty = nil, nil, nil, false
 }
 
 // BeginCommit makes Unsynced report a failure to the next process, unless EndCommit follows. After an error, Commit must not run.
@@ -130,21 +139,29 @@ func (m Marks) BeginCommit() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	own := commitSlot{group: m.group, taken: true}
-	if slices.Contains(c.slots, own) {
+	if slices.Contains(c.slots, own) || slices.Contains(c.named, m.group) {
 		return nil
 	}
 	i := slices.Index(c.slots, commitSlot{})
 	if i < 0 {
 		i, c.slots = len(c.slots), append(c.slots, commitSlot{})
 	}
-	if err := c.write(i*slotSize, append(binary.LittleEndian.AppendUint64(c.buffer[:0], m.group), slotBegun...)); err != nil {
+	err := c.write(i*slotSize, append(binary.LittleEndian.AppendUint64(c.buffer[:0], m.group), slotBegun...))
+	if err == nil {
+		c.slots[i] = own
+	}
+	if !oserr.NoRoom(err) {
 		return err
 	}
-	c.slots[i] = own
-	return nil
+	f, err := m.me.fs.Open(m.Path(markCommitting), true)
+	if err != nil {
+		return err
+	}
+	c.named = append(c.named, m.group)
+	return f.Close()
 }
 
-// EndCommit undoes BeginCommit, also that of an earlier process. If the write fails, a start errs on the safe side.
+// EndCommit undoes BeginCommit, and frees the slots of an earlier process. If it fails, a start errs on the safe side.
 func (m Marks) EndCommit() {
 	c := &m.me.commits
 	c.mu.Lock()
@@ -156,6 +173,11 @@ func (m Marks) EndCommit() {
 			c.slots[i] = commitSlot{}
 		}
 	}
+	if i := slices.Index(c.named, m.group); i >= 0 {
+		if _, err := m.remove(markCommitting); err == nil {
+			c.named = slices.Delete(c.named, i, i+1)
+		}
+	}
 }
 
 func (c *commitSlots) write(at int, content []byte) error {
@@ -164,7 +186,7 @@ func (c *commitSlots) write(at int, content []byte) error {
 	return err
 }
 
-// forgetCommit is EndCommit for a caller that has not called OpenCommits.
+// forgetCommit ends the marks of any process. It needs no OpenCommits.
 func (m Marks) forgetCommit() error {
 	if begun, err := m.commitBegun(); !begun {
 		return err
@@ -174,5 +196,5 @@ func (m Marks) forgetCommit() error {
 	}
 	defer m.CloseCommits()
 	m.EndCommit()
-	return nil
+	return m.Clear(markCommitting)
 }

@@ -22,7 +22,7 @@ func (r *Runner) openMarks() error {
 // markPause is the time between two attempts to mark a Commit.
 const markPause = 100 * time.Millisecond
 
-// beginCommit waits for room, until `stopped` returns an error. A file system that copies on write needs some even for the mark.
+// beginCommit waits for room, until `stopped` returns an error. A file system that copies on write may have none even for the mark.
 func (r *Runner) beginCommit(stopped func() error) error {
 	for r.disk.isMarked {
 		err := r.marks.BeginCommit()

@@ -9,6 +9,24 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "a member starts on a full disk that has lost the room for its marks of Commit",
+		undo:   replace("internal/replica/datadir/marks_commit.go", `if oserr.NoRoom(err) {`, `if false {`),
+		breaks: mutants.Recovery,
+		onDisk: true,
+		schedule: `seed 12129656, 3 members, snapshots after 946 bytes, beside another cluster
+0 flaky 1 16 225
+0 flaky 3 4 1000000
+106 wait 1 1 12
+106 do 3 1 1000000
+146 kill 3 0 4
+331 full 1 3 206
+356 power 1 10 465
+366 do 1 35 1000000
+374 wait 1 1 174
+387 do 2 38 1000000
+483 verify 1 3 189`,
+	},
+	{
 		name:   "a command that is much dearer than most does not pass for a slow disk after a restart",
 		undo:   replace("internal/replica/admission/commits.go", `c.quickest-c.work.single()`, `c.quickest-c.work.low()`),
 		breaks: mutants.Progress,
