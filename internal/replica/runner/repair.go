@@ -136,9 +136,10 @@ func (r *Runner) failRestore(before *corruption, info *base.SnapshotInfo, err er
 		r.MarkGood(info)
 	case before != nil && mayPass(err): // only an attempt shows how much room a machine needs
 		d.Unrestored = info
-		d.Mark = r.marks.Path(datadir.MarkRepairing)
-		if d.stored = r.marks.Has(datadir.MarkRepairing); !d.stored {
-			d.Mark = r.marks.Path(datadir.MarkCorrupt)
+		if r.marks.Has(datadir.MarkRepairing) {
+			d.Mark, d.stored = r.marks.Path(datadir.MarkRepairing), true
+		} else if before.Mark == "" { // each start finds the cause again, and a mark would make it distrust the snapshot
+			d.Mark, d.stored = "", true
 		}
 	default:
 		return err
