@@ -9,6 +9,51 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "a leader steps down if it lacks a majority because a follower hears only the others",
+		undo:   replace("internal/replica/health/observe.go", `return !m.Heard && m.Host.Misses(v.Self) && slices`, `return false && slices`),
+		breaks: mutants.TrueStatus,
+		schedule: `seed 12134512, 5 members, snapshots after 5239 bytes, with lasting faults
+0 apart 5 64 1000000
+2 try-stop 0 98 1000000
+3 mend 5 64 1000000
+4 large 5 19 1000000
+5 hidden 3 13 1000000
+6 try-remove 0 75 1000000`,
+	},
+	{
+		name:   "a sole member trusts its snapshot after a restart, if its restore and then the mark of the repair have lacked room",
+		undo:   replace("internal/replica/runner/repair.go", `else if before.Mark == "" {`, `else if false {`),
+		breaks: mutants.Recovery,
+		onDisk: true,
+		schedule: `seed 12132846, 3 members, snapshots after 33 bytes, 4 groups, slow reads, corrupt members take 94 bytes
+0 flaky 3 1 258
+114 do 2 4 1000000 group 2
+121 do 2 6 1000000 group 2
+132 stall 2 2 209
+301 flaky 2 4 1000000
+313 renew 1 8 10 group 3
+324 stop 1 2 28 group 1
+335 renew 1 9 8 group 2
+427 renew 3 11 6 group 3
+437 do 2 89 1000000 group 2
+439 stop 3 3 492 group 3
+451 read 2 3 10 group 2
+464 renew 1 12 82 group 2
+471 renew 1 13 304 group 1
+509 do 3 113 1000000 group 1
+527 renew 3 14 25 group 1
+549 fail 2 3 668 group 1
+561 do 2 131 1000000 group 1
+595 stop 2 2 5 group 1
+622 joiners 2 4 2 group 3
+627 do 2 158 1000000 group 1
+646 power 2 21 38
+670 do 2 167 1000000 group 1
+716 renew 1 16 4 group 2
+980 renew 1 20 2 group 2
+1036 do 2 268 1000000 group 1`,
+	},
+	{
 		name:   "a member starts on a full disk that has lost the room for its marks of Commit",
 		undo:   replace("internal/replica/datadir/marks_commit.go", `if oserr.NoRoom(err) {`, `if false {`),
 		breaks: mutants.Recovery,
