@@ -66,11 +66,31 @@ func TestKillDuringAFailingCommitLosesNoCommand(t *testing.T) {
 				noRoom.Store(true)
 				c.interruptCommits(syscall.EIO, false, nil)
 				c.add()
-				c.restart(false, func(uint64) { noRoom.Store(false) })
 				assert.Contains(t, statusOf(c.Member(1)).Notice, "was interrupted")
+				c.restart(false, func(uint64) { noRoom.Store(false) })
 				c.requireWhole()
 			})
 		}
+	}
+}
+
+// Later commits may reach the disk, as with an fsync in each. Then nothing shows the hole after a power failure.
+func TestMemberTakesAWholeSnapshotRightAfterAKillDuringCommit(t *testing.T) {
+	t.Parallel()
+	for _, members := range []int{1, 3} {
+		runInBubble(t, fmt.Sprint(members), func(t *testing.T) {
+			c := newCachedCluster(t, members, false)
+			c.compact(nil)
+			c.interruptCommits(syscall.EIO, false, nil)
+			c.add()
+			time.Sleep(5 * time.Second)
+			for _, m := range c.machines {
+				require.NoError(t, m.Sync())
+			}
+			c.restart(true, nil)
+			c.add()
+			c.requireUsual()
+		})
 	}
 }
 

@@ -139,7 +139,7 @@ func (g *Group) saveWanted() {
 	g.retryStateless()
 	s := &g.snapshots
 	again := s.failure.kind == health.NoSnapshot && !s.omitsState() && g.engine.full == nil // until one succeeds, the log grows
-	needed := s.wanted || again
+	needed := s.wanted || again || g.awaitsRewrite()
 	backsOff := g.engine.now < s.failure.retryAt || (s.unread.count > 1 && g.engine.now < s.unread.retryAt)
 	if !needed || s.saving || backsOff {
 		return

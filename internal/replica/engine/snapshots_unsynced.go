@@ -38,3 +38,11 @@ func (s *snapshots) describeUnsynced(self uint64) string {
 
 // omitsState reports whether the machine's files stand in for the state in a snapshot.
 func (s *snapshots) omitsState() bool { return s.persistent && !s.unsynced }
+
+// awaitsRewrite reports whether only the system's cache may hold a part of the state. A snapshot is then urgent.
+func (g *Group) awaitsRewrite() bool {
+	s := &g.snapshots
+	newest := s.newest()
+	return s.unsynced && (newest == nil || newest.Stateless) && g.applying.index > 0 && g.engine.full == nil &&
+		g.may(useState) && !g.restores.running()
+}
