@@ -1,6 +1,9 @@
 package admission
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // commits learns the time of a Commit that fewer commands would not shorten.
 //
@@ -16,6 +19,8 @@ type commits struct {
 	sawEmpty bool // there has been such a Commit
 	// work is the rest of the time in Commit, for which the commands get the blame.
 	work sample
+	// last are the times of the last commits, the newest first.
+	last [8]time.Duration
 }
 
 // An inferred time starts at this fraction, and doubles with each batch that confirms it. It lets the batches grow.
@@ -35,10 +40,15 @@ func (c *commits) low() time.Duration {
 	return max(c.inferred, min(c.measured, c.quickest), c.measured-dearest*c.work.mean())
 }
 
+// steady returns the part of fixed that each of the last commits has taken.
+func (c *commits) steady() time.Duration { return min(c.fixed(), slices.Min(c.last[:])) }
+
 // workIn returns the part of a Commit for which its commands get the blame.
 func (c *commits) workIn(b Batch) time.Duration { return max(0, b.Commit-c.fixed()) }
 
 func (c *commits) note(b Batch) {
+	copy(c.last[1:], c.last[:])
+	c.last[0] = b.Commit
 	c.measure(b)
 	if b.Commands == 0 {
 		return

@@ -22,6 +22,8 @@ type Cost struct {
 	RecentWork time.Duration
 	// Pause is the time of a batch that fewer commands would not shorten. LowPause is the least that it plausibly is.
 	Pause, LowPause time.Duration
+	// SteadyPause is the part of Pause that each of the last batches has taken.
+	SteadyPause time.Duration
 	// Batch is about the most commands of a recent batch.
 	Batch int
 	// Measured counts the commands so far, up to manyCommands.
@@ -45,8 +47,8 @@ type Meter struct {
 	// reads is the usual wait for read functions.
 	reads time.Duration
 
-	mean, low, last, recentWork, pause, lowPause, batch, measured atomic.Int64
-	recent                                                        atomic.Int64 // less unknownCost
+	mean, low, last, recentWork, pause, lowPause, steadyPause, batch, measured atomic.Int64
+	recent                                                                     atomic.Int64 // less unknownCost
 }
 
 // Note takes a batch that has ended.
@@ -55,6 +57,7 @@ func (m *Meter) Note(b Batch) {
 	m.reads += (b.Reads - m.reads) / 4
 	m.pause.Store(int64(m.reads + m.commits.fixed()))
 	m.lowPause.Store(int64(m.reads + m.commits.low()))
+	m.steadyPause.Store(int64(m.reads + m.commits.steady()))
 	if b.Commands == 0 {
 		return
 	}
@@ -81,7 +84,7 @@ func (m *Meter) Cost() Cost {
 	return Cost{
 		Mean: time.Duration(m.mean.Load()), Low: time.Duration(m.low.Load()),
 		Recent: unknownCost + time.Duration(m.recent.Load()), Last: time.Duration(m.last.Load()), RecentWork: time.Duration(m.recentWork.Load()),
-		Pause: time.Duration(m.pause.Load()), LowPause: time.Duration(m.lowPause.Load()),
+		Pause: time.Duration(m.pause.Load()), LowPause: time.Duration(m.lowPause.Load()), SteadyPause: time.Duration(m.steadyPause.Load()),
 		Batch: int(m.batch.Load()), Measured: int(m.measured.Load()),
 	}
 }

@@ -9,6 +9,18 @@ import (
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "a dear command in a Commit of its own does not let in a whole import",
+		undo:   replace("internal/replica/admission/holding.go", `max(b.LowPause, b.SteadyPause)`, `b.Pause`),
+		breaks: mutants.Progress,
+		onDisk: true,
+		schedule: `seed 12152826, 1 members, snapshots after 32381 bytes, idle groups rest
+0 work 1 134 1
+0 commits 0 1 0
+0 import 1 91 0
+0 users 0 1 82
+29592 import 1 74 0`,
+	},
+	{
 		name:   "a leader steps down if it lacks a majority because a follower hears only the others",
 		undo:   replace("internal/replica/health/observe.go", `return !m.Heard && m.Host.Misses(v.Self) && slices`, `return false && slices`),
 		breaks: mutants.TrueStatus,
@@ -76,7 +88,7 @@ var ofLibrary = []saved{
 		undo:   replace("internal/replica/admission/commits.go", `c.quickest-c.work.single()`, `c.quickest-c.work.low()`),
 		breaks: mutants.Progress,
 		onDisk: true,
-		schedule: `seed 12123176, 1 members, snapshots after 10573 bytes, idle groups rest
+		schedule: `seed 6, 1 members, snapshots after 10573 bytes, idle groups rest
 0 work 1 140 1
 13812 import 1 96 0
 31573 import 1 165 0
@@ -237,8 +249,11 @@ var ofLibrary = []saved{
 36001 load-ends 0 0 0`,
 	},
 	{
-		name:   "a few users do not wait for the turn of an import that has had more than its share",
-		undo:   replace("internal/replica/admission/round.go", `max(-b.own-b.proposed, afterPatientTurn(r.overtaken))`, `0`),
+		name: "a few users do not wait for the turn of an import that has had more than its share",
+		undo: slices.Concat(
+			replace("internal/replica/admission/round.go", `max(-b.own-b.proposed, afterPatientTurn(r.overtaken))`, `0`),
+			replace("internal/replica/admission/holding.go", `max(b.LowPause, b.SteadyPause)`, `b.Pause`),
+		),
 		breaks: mutants.Progress,
 		schedule: `seed 12085851, 1 members, snapshots after 71300 bytes
 0 work 1 106 0
@@ -267,7 +282,7 @@ var ofLibrary = []saved{
 		name:   "one dear command does not pass for a slow disk after a restart",
 		undo:   replace("internal/replica/admission/commits.go", `!c.sawEmpty && `, `false && `),
 		breaks: mutants.Progress,
-		schedule: `seed 22, 1 members, snapshots after 29768 bytes
+		schedule: `seed 38, 1 members, snapshots after 29768 bytes
 0 work 1 102 1
 0 commits 0 20 0
 0 import 1 110 0
