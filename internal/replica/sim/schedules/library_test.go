@@ -252,7 +252,7 @@ var ofLibrary = []saved{
 		name: "a few users do not wait for the turn of an import that has had more than its share",
 		undo: slices.Concat(
 			replace("internal/replica/admission/round.go", `max(-b.own-b.proposed, afterPatientTurn(r.overtaken))`, `0`),
-			replace("internal/replica/admission/holding.go", `max(b.LowPause, b.SteadyPause)`, `b.Pause`),
+			replace("internal/replica/admission/commits.go", `c.quickest-c.work.single()`, `c.quickest-c.work.low()`),
 		),
 		breaks: mutants.Progress,
 		schedule: `seed 12085851, 1 members, snapshots after 71300 bytes
