@@ -136,6 +136,12 @@ type message struct {
 // call sends a command and waits for its result.
 func (p *Page) call(method string, params map[string]any, result any) {
 	p.t.Helper()
+	require.Empty(p.t, p.try(method, params, result), method)
+}
+
+// try is like call, but returns the browser's error.
+func (p *Page) try(method string, params map[string]any, result any) (refusal string) {
+	p.t.Helper()
 	p.last++
 	text, err := json.Marshal(message{ID: p.last, Method: method, Params: params, SessionID: p.session})
 	require.NoError(p.t, err)
@@ -149,11 +155,10 @@ func (p *Page) call(method string, params map[string]any, result any) {
 		if m.ID != p.last {
 			continue // this is an event
 		}
-		require.Empty(p.t, m.Error, method)
-		if result != nil {
+		if result != nil && m.Error == nil {
 			require.NoError(p.t, json.Unmarshal(m.Result, result))
 		}
-		return
+		return string(m.Error)
 	}
 }
 
@@ -195,10 +200,15 @@ func (p *Page) See(expression string) string {
 	return fmt.Sprint(got.Result.Value)
 }
 
-// Until waits until a JavaScript expression is true.
+// Until waits until a JavaScript expression is true. The browser may refuse to evaluate it while the page navigates.
 func (p *Page) Until(expression string) {
 	p.t.Helper()
-	require.Eventually(p.t, func() bool { return p.See(expression) == "true" }, pageTimeout, 20*time.Millisecond, expression)
+	holds := func() bool {
+		var got struct{ Result struct{ Value any } }
+		refusal := p.try("Runtime.evaluate", map[string]any{"expression": "String(" + expression + ")"}, &got)
+		return refusal == "" && got.Result.Value == "true"
+	}
+	require.Eventually(p.t, holds, pageTimeout, 20*time.Millisecond, expression)
 }
 
 // Reload loads the page again.
