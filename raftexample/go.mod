@@ -8,7 +8,7 @@ require (
 	github.com/google/go-cmp v0.7.0 // tests: comparisons
 	github.com/prometheus/client_golang v1.25.0 // metrics
 	github.com/prometheus/common v0.75.0 // tests of the deployment files
-	github.com/raft/raft v0.0.0-20270110125739-bf577025f608
+	github.com/raft/raft v0.0.0-20270110132925-33256714b0e1
 	github.com/stretchr/testify v1.12.1 // tests: assertions
 	go.yaml.in/yaml/v3 v3.0.6 // tests of the deployment files
 	golang.org/x/sync v0.25.0 // groups of goroutines and semaphores

@@ -5,7 +5,7 @@ go 1.27.0
 require (
 	github.com/hashicorp/go-hclog v1.6.3 // silences the log of hashicorp/raft
 	github.com/hashicorp/raft v1.7.3 // the interfaces that this module adapts; 1.8 needs a go-metrics with which raft-boltdb does not build
-	github.com/raft/raft v0.0.0-20270110125739-bf577025f608
+	github.com/raft/raft v0.0.0-20270110132925-33256714b0e1
 	github.com/stretchr/testify v1.12.1 // tests: assertions
 	go.etcd.io/bbolt v1.5.1 // the example of an FSM on disk
 )

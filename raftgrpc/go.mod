@@ -3,7 +3,7 @@ module github.com/raft/raft/raftgrpc
 go 1.27.0
 
 require (
-	github.com/raft/raft v0.0.0-20270110125739-bf577025f608
+	github.com/raft/raft v0.0.0-20270110132925-33256714b0e1
 	github.com/stretchr/testify v1.12.1 // tests: assertions
 	google.golang.org/grpc v1.86.0 // carries the members' connections
 	google.golang.org/protobuf v1.36.12 // encodes the messages of a stream

@@ -4,7 +4,7 @@ go 1.27.0
 
 require (
 	github.com/prometheus/client_golang v1.25.0 // the interface that this module implements
-	github.com/raft/raft v0.0.0-20270110125739-bf577025f608
+	github.com/raft/raft v0.0.0-20270110132925-33256714b0e1
 	github.com/stretchr/testify v1.12.1 // tests: assertions
 )
 

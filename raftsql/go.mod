@@ -4,7 +4,7 @@ go 1.27.0
 
 require (
 	github.com/ncruces/go-sqlite3 v0.39.1 // SQLite without cgo
-	github.com/raft/raft v0.0.0-20270110125739-bf577025f608
+	github.com/raft/raft v0.0.0-20270110132925-33256714b0e1
 	github.com/stretchr/testify v1.12.1 // tests: assertions
 )
 
